@@ -45,6 +45,9 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	log, flushLog := newQueuedLogger(cfg.LogFormat, level, p.Stderr)
 	defer flushLog()
 	defer p.Reload.Watch(level, log)()
+	for _, warning := range config.UnknownEnv(p.Environ) {
+		log.Warn(warning)
+	}
 
 	service := export.Service{Name: "keyraft-gateway", Version: p.Version, Instance: cfg.Name, Region: cfg.Region}
 	tracer, stopTracing := export.Start(service, log)

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -157,7 +158,7 @@ func gatewayAPIOf(f wire.API) gatewayAPI {
 	if f.KeyManagers == nil {
 		api.KeyManagers = []string{"all"}
 	}
-	if !f.Enabled || len(f.Requires) > 0 { // WSO2's format cannot express any of those features
+	if !f.Enabled || !fitsWSO2(f) {
 		api.Status = "BLOCKED"
 	}
 	for _, r := range f.Operations {
@@ -168,6 +169,12 @@ func gatewayAPIOf(f wire.API) gatewayAPI {
 		api.URLMappings = append(api.URLMappings, urlTemplate{r.Method, r.Path, authScheme, r.Scopes})
 	}
 	return api
+}
+
+// fitsWSO2 reports whether WSO2's format can express the features that an API requires. It has operations, but no closed ones.
+func fitsWSO2(f wire.API) bool {
+	isLacking := func(feature string) bool { return feature != wire.FeatureClosedOperations }
+	return !slices.ContainsFunc(f.Requires, isLacking) && !slices.ContainsFunc(f.Operations, func(o wire.Operation) bool { return o.Closed })
 }
 
 // Scopes handles GET /internal/data/v1/scopes. It lists scopes in WSO2's format.

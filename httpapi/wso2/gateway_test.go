@@ -21,6 +21,12 @@ func TestAnAPIThatRequiresAFeatureIsBlocked(t *testing.T) {
 	assert.Equal(t, "PUBLISHED", gatewayAPIOf(wire.API{Enabled: true}).Status)
 	assert.Equal(t, "BLOCKED", gatewayAPIOf(wire.API{}).Status)
 	assert.Equal(t, "BLOCKED", gatewayAPIOf(wire.API{Enabled: true, Requires: []string{wire.FeatureSubscription}}).Status)
+
+	for want, operation := range map[string]wire.Operation{"PUBLISHED": {Path: "/a"}, "BLOCKED": {Path: "/a", Closed: true}} {
+		api := wire.API{Enabled: true, Operations: []wire.Operation{operation}}
+		api.Requires = api.UsedFeatures()
+		assert.Equal(t, want, gatewayAPIOf(api).Status)
+	}
 }
 
 // newNodeWithRevocations returns a node with many revoked tokens, one revoked user and one revoked client.

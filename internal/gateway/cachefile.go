@@ -74,6 +74,7 @@ func (g *Gateway) loadCacheFile(first *view, key *hasher) *view {
 	*key = c.hash
 	g.cluster.Store(&c.keys.Cluster)
 	g.cached.Store(true)
+	g.cacheIsPartial = c.keys.Reader != wire.ReaderVersion
 	g.resumeLease(v, c.keys)
 	return v
 }
@@ -299,6 +300,7 @@ func (g *Gateway) encodeCache(v *view) []byte {
 	for i, s := range keys.Issuers {
 		keys.Issuers[i].OutageBound = uint64(g.lease.Load().allBounds()[s.Tenant].Seconds())
 	}
+	keys.Reader = wire.ReaderVersion
 	doc := keys.AppendJSON(nil)
 
 	b := appendMark([]byte(cacheMagic), 0)

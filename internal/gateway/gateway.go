@@ -37,6 +37,8 @@ type Gateway struct {
 	problem   atomic.Pointer[string] // the current sync error
 	running   atomic.Bool
 
+	cacheIsPartial bool // another release has written the cache file, so it serves only until a node sends a snapshot
+
 	unsaved     unsaved                // guarded by mu
 	saveProblem atomic.Pointer[string] // why the cache file cannot be written
 	streams     streams

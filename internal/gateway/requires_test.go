@@ -96,6 +96,60 @@ func TestTheCacheFileKeepsAnAPIWithAnUnknownFeatureWhole(t *testing.T) {
 	})
 }
 
+func TestAnAPIInTheFormOfFormat0IsClosed(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.putAPI("plain", `"requires":["closed_operations"]`)
+		c.append(wire.Event{Tenant: "default", Kind: wire.KindAPI, Target: "old", Data: []byte(
+			`{"tenant":"default","name":"old","enabled":true,"key_managers":"all",
+				"resources":[{"method":"*","path":"/*","scopes":["write"]}]}`)})
+		var said lockedBuffer
+		cfg := c.config(c.start())
+		cfg.Logger = slog.New(slog.NewTextHandler(&said, nil))
+		cfg.FailMode = gateway.FailOpen
+		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		assert.Equal(t, gateway.APIUnsupported, reasonAtAPI(t, g, "old", "/orders", c.mint(nil)))
+		assert.Empty(t, reasonAtAPI(t, g, "plain", "/orders", c.mint(nil)))
+		assert.Contains(t, said.String(), `upgrade the nodes" tenant=default name=old`)
+		stop()
+
+		g, err := gateway.New(cfg)
+		require.NoError(t, err)
+		assert.Equal(t, gateway.APIUnsupported, reasonAtAPI(t, g, "old", "/orders", c.mint(nil)), "from the cache file")
+		assert.Empty(t, reasonAtAPI(t, g, "plain", "/orders", c.mint(nil)), "from the cache file")
+	})
+}
+
+func TestTheCacheFileOfAnotherReleaseServesUntilASnapshotComes(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.putAPI("plain", `"requires":[]`)
+		cfg := c.config(c.start())
+		cfg.FailMode = gateway.FailOpen
+		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		stop()
+		gateway.ForgetCacheReader(t, cfg.CacheFile)
+
+		for _, snapshots := range []uint64{1, 0} {
+			g, err := gateway.New(cfg)
+			require.NoError(t, err)
+			assert.Empty(t, reasonAtAPI(t, g, "plain", "/orders", c.mint(nil)), "before a node answers")
+
+			stop := runGateway(t, g)
+			c.revoke("client", "other")
+			waitForSync(t, g, c)
+			assert.Equal(t, snapshots, g.Status().Counts.Snapshots)
+			stop()
+		}
+	})
+}
+
 func TestAKeyManagerThatRequiresAnUnknownFeatureIsDisabled(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {

@@ -68,8 +68,8 @@ func (g *Gateway) Run(ctx context.Context) error {
 
 	v := g.view.Load()
 	s := &syncer{g: g, mayHaveRecord: g.process.current.Load().Start > 1, kick: make(chan hint, 1), ask: make(chan string, 1)}
-	if g.cached.Load() {
-		s.hasData = true
+	s.hasData = g.cached.Load()
+	if s.hasData && !g.cacheIsPartial {
 		s.loaded = true
 		s.known = true
 		s.epoch = v.epoch
@@ -277,6 +277,9 @@ func (s *syncer) followNode(ctx context.Context, node string) error {
 		return err
 	}
 	if !s.loaded {
+		if s.g.cacheIsPartial && !s.g.confirmed.Load() {
+			s.forgetPosition() // the file may be ahead of the cluster, and its keys must not outlast the snapshot
+		}
 		if err := s.load(ctx, node); err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func TestMCPServersAreValidated(t *testing.T) {
 	var list struct{ Items []wire.API }
 	err := json.Unmarshal([]byte(b.As("Bearer "+b.credential).Await(200, "GET", "/gateway/v1/apis", nil).Body), &list)
 	require.NoError(t, err)
-	assert.Equal(t, []string{"mcp"}, list.Items[0].Requires, "a gateway without rules for tools would serve the API")
+	assert.Contains(t, list.Items[0].Requires, "mcp", "a gateway without rules for tools would serve the API")
 
 	token := b.partners["acme"].Token("k1", map[string]any{"aud": mcp + "/", "scp": "orders:read"})
 	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}

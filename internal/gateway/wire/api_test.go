@@ -17,21 +17,25 @@ func TestAnAPINamesTheFeaturesThatItUses(t *testing.T) {
 	t.Parallel()
 	mcp := &wire.MCP{Scopes: []string{"a"}, Rules: []wire.MCPRule{{Method: "tools/call", Name: "delete", Scopes: []string{"b"}}}}
 	everyPath := []wire.Operation{{Method: "*", Path: "/*"}}
+	const operations = "closed_operations"
 
 	for name, c := range map[string]struct {
 		api  wire.API
 		want []string
 	}{
-		"plain":        {wire.API{Operations: []wire.Operation{{Path: "/{id}", Scopes: []string{"a"}}, {Path: "/b", Public: true}}}, nil},
-		"MCP":          {wire.API{MCP: mcp, Operations: everyPath}, []string{"mcp"}},
+		"bare":         {wire.API{}, nil},
+		"plain":        {wire.API{Operations: []wire.Operation{{Path: "/{id}", Scopes: []string{"a"}}}}, []string{operations}},
+		"MCP":          {wire.API{MCP: mcp, Operations: everyPath}, []string{"mcp", operations}},
 		"subscription": {wire.API{Subscription: match.SubscriptionRule{Required: true, HasSandbox: true}}, []string{"subscription"}},
-		"scope sets":   {wire.API{Operations: []wire.Operation{{Path: "/a", ScopeSets: [][]string{{"a", "b"}}}}}, []string{"scope_sets"}},
-		"no tokens":    {wire.API{Token: match.TokenSource{Off: true}}, []string{"tokens_off"}},
-		"closed":       {wire.API{Operations: []wire.Operation{{Path: "/a", Closed: true}}}, []string{"closed_operations"}},
-		"partial":      {wire.API{Operations: []wire.Operation{{Path: "/{id}:cancel"}}}, []string{"partial_segments"}},
+		"scope sets": {
+			wire.API{Operations: []wire.Operation{{Path: "/a", ScopeSets: [][]string{{"a", "b"}}}}}, []string{"scope_sets", operations},
+		},
+		"no tokens": {wire.API{Token: match.TokenSource{Off: true}}, []string{"tokens_off"}},
+		"closed":    {wire.API{Operations: []wire.Operation{{Path: "/a", Closed: true}}}, []string{operations}},
+		"partial":   {wire.API{Operations: []wire.Operation{{Path: "/{id}:cancel"}}}, []string{operations, "partial_segments"}},
 		"large and two": {
 			wire.API{MCP: mcp, Subscription: match.SubscriptionRule{Required: true}, Operations: slices.Concat(manyOperations, everyPath)},
-			[]string{"mcp", "subscription"},
+			[]string{"mcp", "subscription", operations},
 		},
 	} {
 		for _, enabled := range []bool{true, false} {

@@ -14,7 +14,13 @@ type Keys struct {
 	Covers      string // the credential's tenants, separated by spaces, or AllTenants
 	Epoch, Head uint64
 	Issuers     []Issuer
+	// Reader is set only in a gateway's cache file, to the ReaderVersion of the gateway that has written it.
+	Reader uint64
 }
+
+// ReaderVersion rises whenever an API, a key manager or a subscriber gains a member. A gateway saves only the members that it knows,
+// so a cache file of another version may lack some.
+const ReaderVersion = 2
 
 // AllTenants is the value of Keys.Covers for a credential that is not limited.
 const AllTenants = "*"
@@ -57,6 +63,9 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 	dst = strconv.AppendUint(dst, k.Head, 10)
 	dst = appendField(dst, "cluster", k.Cluster)
 	dst = appendField(dst, "covers", k.Covers)
+	if k.Reader != 0 {
+		dst = strconv.AppendUint(append(dst, `,"reader":`...), k.Reader, 10)
+	}
 
 	dst = append(dst, `,"issuers":[`...)
 	for i, s := range k.Issuers {
@@ -108,6 +117,7 @@ func ParseKeys(data []byte) (*Keys, error) {
 		"head":    scalar(&k.Head),
 		"cluster": text(&k.Cluster, MaxName),
 		"covers":  text(&k.Covers, MaxKeysBytes),
+		"reader":  scalar(&k.Reader),
 		"issuers": list(&k.Issuers, MaxIssuers, issuerDecoder),
 	}, "cluster", "epoch", "head", "issuers")
 	if err := decode(data, MaxKeysBytes, document); err != nil {

@@ -11,13 +11,17 @@ const (
 	FeatureMCP              = "mcp"
 	FeatureSubscription     = "subscription"
 	FeatureScopeSets        = "scope_sets"
-	FeatureClosedOperations = "closed_operations"
-	FeaturePartialSegments  = "partial_segments" // a path such as /{id}:cancel
+	FeatureClosedOperations = "closed_operations" // any operation: a gateway that lacks this looks for them under another name
+	FeaturePartialSegments  = "partial_segments"  // a path such as /{id}:cancel
 	FeaturePackedOperations = "operations_gzip"
 	FeatureUsersOnly        = "users_only"
 	FeatureClaimHeaders     = "claim_headers" // otherwise callers could forge them
 	FeatureTokensOff        = "tokens_off"
 )
+
+// FeatureResources marks an API of format 0, whose operations have the name resources. It is no feature of this package, so that such
+// an API is refused, and not served without its operations.
+const FeatureResources = "resources"
 
 var apiFeatures = []string{
 	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedOperations, FeaturePartialSegments, FeaturePackedOperations,
@@ -34,7 +38,7 @@ func (a *API) UsedFeatures() (features []string) {
 	add(FeatureMCP, a.MCP != nil)
 	add(FeatureSubscription, a.Subscription.Required)
 	add(FeatureScopeSets, slices.ContainsFunc(a.Operations, func(r Operation) bool { return len(r.ScopeSets) > 0 }))
-	add(FeatureClosedOperations, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.Closed }))
+	add(FeatureClosedOperations, len(a.Operations) > 0)
 	add(FeaturePartialSegments, slices.ContainsFunc(a.Operations, func(r Operation) bool { return match.HasPartialSegment(r.Path) }))
 	add(FeatureUsersOnly, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.UsersOnly }))
 	add(FeatureClaimHeaders, len(a.Backend.Claims) > 0)
