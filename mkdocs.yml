@@ -169,6 +169,7 @@ nav:
           - operate/runbooks/KeyraftGatewayFailsOpen.md
           - operate/runbooks/KeyraftGatewayRefusing.md
           - operate/runbooks/KeyraftHistoryLost.md
+          - operate/runbooks/KeyraftTwoClusters.md
           - operate/runbooks/KeyraftLeaderFlapping.md
           - operate/runbooks/KeyraftNoBackup.md
           - operate/runbooks/KeyraftNoLeader.md

@@ -28,6 +28,7 @@ type admission struct {
 	writer       *writer
 	certificates *certificates
 	removal      *removal
+	claims       *claims
 }
 
 // acceptJoins serves join requests until the listener is closed.
@@ -51,6 +52,10 @@ func (ad *admission) acceptJoins(l net.Listener) {
 			defer cancel()
 			if req.MemberSerial != "" {
 				_ = writeMessage(conn, ad.removal.handleRemovalQuery(req))
+				return
+			}
+			if req.Claim != nil {
+				ad.claims.receiveClaim(conn, req.Claim)
 				return
 			}
 			if req.Check != nil {

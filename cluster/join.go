@@ -39,6 +39,7 @@ type joinRequest struct {
 	SealCheck    []byte `json:"seal_check,omitempty"`    // check value of the joiner's own sealing key
 
 	Check *joinCheck `json:"check,omitempty"` // if set, only asks the member to connect to this node
+	Claim []byte     `json:"claim,omitempty"` // if set, only a sealed Claim, which gets no response
 }
 
 type joinResponse struct {

@@ -92,6 +92,8 @@ type Config struct {
 	// Fence, if set, keeps the node from serving while it returns an error, which must wrap ErrStale. Raft goes on.
 	// Every request calls it.
 	Fence func() error
+	// Claimed, if set, is called when another cluster lists this node, which has founded its own, as a member.
+	Claimed func(claim Claim, own *state.View)
 
 	Storage    storage.Options
 	Reserve    space.Reserve // needs Disk
@@ -167,6 +169,7 @@ type Node struct {
 	gossiper     *gossiper
 	certificates *certificates
 	removal      *removal
+	claims       *claims
 	last         *lastConfirmation
 	locator      *locator
 	membership   *membership
@@ -225,6 +228,7 @@ func newNode(cfg Config) *Node {
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
 	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, snapshotter: n.snapshotter}
 	n.removal = &removal{env: e, group: n.group}
+	n.claims = &claims{env: e, group: n.group}
 	n.last = &lastConfirmation{
 		env: e, clock: n.clock, group: n.group, folder: n.folder, integrity: n.integrity, reader: n.reader, removal: n.removal,
 		saving: make(chan struct{}, 1),
@@ -237,6 +241,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.admission = &admission{
 		env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, certificates: n.certificates, removal: n.removal,
+		claims: n.claims,
 	}
 	n.leader = &leader{
 		env: e, clock: n.clock, group: n.group, batcher: n.batcher, writer: n.writer, transferrer: n.transferrer, timekeeper: n.timekeeper,
@@ -311,6 +316,7 @@ func (n *Node) run() {
 		n.snapshotter.snapshotLoop, n.membership.announceLoop, n.gossiper.gossipLoop, n.gossiper.gossipKeyLoop,
 		n.removal.watchRemoved, n.certificates.renewLoop, n.timekeeper.clockLoop, n.integrity.compareLoop,
 		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer, n.last.saveLoop,
+		n.claims.claimLoop,
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}

@@ -150,7 +150,7 @@ func samePort(want, last string) string {
 // the keys when it joins the cluster.
 func sealingKeys(ctx context.Context, cfg *config.Config, log *slog.Logger) (keys *seal.Keyring, share string, err error) {
 	source := seal.Source{File: cfg.Seal.KeyFile, Env: cfg.Seal.KeyEnv, Exec: cfg.Seal.KeyExec, Warn: func(text string) { log.Warn(text) }}
-	if source.File != "" || source.Env != "" || len(source.Exec) > 0 {
+	if cfg.Seal.HasSource() {
 		if keys, err = source.Load(ctx); err != nil {
 			key := "seal.key_exec"
 			switch {

@@ -26,7 +26,7 @@ const (
 )
 
 // errTwoClusters names no address, because clients see it.
-var errTwoClusters = fmt.Errorf("%w: its peers form two clusters; keyraft operator status says what to do", cluster.ErrStale)
+var errTwoClusters = fmt.Errorf("%w: the nodes form two clusters; keyraft operator status says what to do", cluster.ErrStale)
 
 // verdict says what a node does about a peer of another cluster.
 type verdict string
@@ -42,6 +42,8 @@ const (
 type rival struct {
 	ClusterID string  `json:"cluster_id"`
 	Verdict   verdict `json:"verdict"`
+	// Member is the ID under which that cluster lists this node, if it has claimed it.
+	Member string `json:"member,omitempty"`
 }
 
 // rivals keeps peers of two clusters from both serving (ADR 20). It is safe for concurrent use.
@@ -88,7 +90,7 @@ func judge(own, other peerproof.Cluster, before rival) verdict {
 		return serving
 	case better:
 		return waiting
-	case before == rival{other.ID, yielded}, ranked && other.HasLeader:
+	case before == rival{ClusterID: other.ID, Verdict: yielded}, ranked && other.HasLeader:
 		return yielded
 	case own.CreatedAt == 0:
 		return waiting
@@ -102,7 +104,7 @@ func (r *rivals) noteAnswer(addr string, own, other peerproof.Cluster) {
 	defer r.mu.Unlock()
 	var now rival
 	if other.ID != "" && other.ID != own.ID {
-		now = rival{other.ID, judge(own, other, r.byAddr[addr])}
+		now = rival{ClusterID: other.ID, Verdict: judge(own, other, r.byAddr[addr])}
 	}
 	r.set(addr, now)
 }
@@ -114,6 +116,13 @@ func (r *rivals) noteSilence(addr string) {
 	if r.byAddr[addr].Verdict != yielded {
 		r.set(addr, rival{})
 	}
+}
+
+// yieldAsMember records that this node has given way to a cluster that lists it as a member.
+func (r *rivals) yieldAsMember(claim cluster.Claim) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.set(claim.From, rival{ClusterID: claim.ClusterID, Verdict: yielded, Member: claim.NodeID})
 }
 
 // set stores a rival, or forgets it if now is zero. The caller must hold r.mu.
@@ -149,6 +158,12 @@ func (r *rivals) filter(want verdict) map[string]rival {
 // describe returns the warning about a rival. The caller must hold r.mu.
 func (r *rivals) describe(addr string) string {
 	other := r.byAddr[addr]
+	if other.Member != "" {
+		return fmt.Sprintf("this node has founded a second cluster, and does not serve: the older cluster %s lists it as a member. To rejoin, "+
+			"run 'keyraft operator remove %s' and 'keyraft operator join-token' at %s; then stop this node, move its data folder away, "+
+			"and start it with join instead of bootstrap (docs/operate/repair.md)", other.ClusterID, other.Member, addr)
+	}
+
 	advice := "that peer does not serve; move its data folder away and restart it, so that it joins this cluster"
 	switch other.Verdict {
 	case interim:

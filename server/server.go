@@ -66,6 +66,7 @@ type Server struct {
 	removed chan struct{} // closed when the node was removed
 
 	isStopping atomic.Bool // set when shutdown_delay begins
+	isFounding atomic.Bool // set while a new cluster waits to be claimed
 
 	api               net.Listener
 	ops               net.Listener // nil if disabled
@@ -160,7 +161,7 @@ func (s *Server) buildServices() (err error) {
 	s.buildBackups()
 	close(s.assembled)
 	s.settings = &settingsCheck{own: sharedSettings(&s.cfg.Config), nodes: s.node, log: s.log}
-	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector())
+	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector(), s.newClusterCollector())
 	s.reg.MustRegister(s.newOutageCollectors()...)
 	s.rows = newTableRows(s.node.LocalView)
 	if err := s.buildHTTP(); err != nil {
@@ -193,6 +194,11 @@ func (s *Server) openResources(ctx context.Context) error {
 	}
 	if fresh && !s.cfg.Bootstrap && s.cfg.Join == "" {
 		return config.NewError("bootstrap", "is off, and the data folder "+s.cfg.Data+" is empty", "create a cluster with --bootstrap, join one with --join ADDR --join-token TOKEN, or try Keyraft with --dev")
+	}
+	if fresh && s.cfg.Bootstrap {
+		if err := s.cfg.CheckFounding(); err != nil {
+			return err
+		}
 	}
 	if err := s.chooseAddrs(ctx, fresh); err != nil {
 		return err
@@ -282,7 +288,7 @@ func (s *Server) startNode(ctx context.Context) error {
 		Keyring: s.keys, ShareSealKeys: s.share, NonVoter: s.cfg.NonVoter,
 		HeartbeatTimeout: s.cfg.Raft.HeartbeatTimeout, ElectionTimeout: s.cfg.Raft.ElectionTimeout, WAN: s.cfg.IsWAN(),
 		StalenessBound: s.cfg.StalenessBound, WriteTimeout: s.cfg.WriteTimeout,
-		LeaderRegions: s.cfg.LeaderRegions, DeadVoterTimeout: s.cfg.Raft.DeadVoterTimeout, Fence: s.rivals.Err,
+		LeaderRegions: s.cfg.LeaderRegions, DeadVoterTimeout: s.cfg.Raft.DeadVoterTimeout, Fence: s.checkFence, Claimed: s.noteClaim,
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
 		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
@@ -317,6 +323,7 @@ func (s *Server) startNode(ctx context.Context) error {
 	}
 	s.node = node
 	s.keys = node.Keyring()
+	s.waitToBeClaimed()
 	s.reg.MustRegister(node.NewCollector())
 	return nil
 }

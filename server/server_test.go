@@ -44,6 +44,7 @@ func nodeConfig(t *testing.T, flags map[string]string) config.Config {
 	all := map[string]string{
 		"bootstrap": "true", "issuer": "https://login.example.com", "log-level": "error", "api-addr": "127.0.0.1:0",
 		"cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0", "storage-ballast": "0", "shutdown-delay": "0s",
+		"seal-key-in-data-dir": "true",
 	}
 	for k, v := range flags {
 		all[k] = v

@@ -216,6 +216,15 @@ groups:
           description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftHistoryLost.md
 
+      - alert: KeyraftTwoClusters
+        expr: count by (cluster, job) (count by (cluster, job, cluster_id) (keyraft_cluster_info)) > 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The nodes of Keyraft cluster {{ $labels.cluster }} form more than one cluster"
+          description: "A node has probably lost its data folder, and has created a new cluster."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftTwoClusters.md
+
       - alert: KeyraftDataSetAside
         expr: keyraft_set_aside_folders > 0
         labels: {severity: warning}

@@ -313,6 +313,25 @@ tests:
               description: "A gateway knew events that the cluster lacks. Revoked tokens may be active again."
               runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftHistoryLost.md
 
+  - name: nodes of two clusters trigger an alert
+    interval: 1m
+    input_series:
+      - {series: 'keyraft_cluster_info{cluster="eu", job="keyraft", instance="n1", cluster_id="a"}', values: '1x4 stale'}
+      - {series: 'keyraft_cluster_info{cluster="eu", job="keyraft", instance="n1", cluster_id="b"}', values: '_x5 1x5'}
+      - {series: 'keyraft_cluster_info{cluster="eu", job="keyraft", instance="n2", cluster_id="a"}', values: '1x10'}
+      - {series: 'keyraft_cluster_info{cluster="us", job="keyraft", instance="n3", cluster_id="c"}', values: '1x10'}
+    alert_rule_test:
+      - alertname: KeyraftTwoClusters
+        eval_time: 4m
+      - alertname: KeyraftTwoClusters
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: eu, job: keyraft}
+            exp_annotations:
+              summary: "The nodes of Keyraft cluster eu form more than one cluster"
+              description: "A node has probably lost its data folder, and has created a new cluster."
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftTwoClusters.md
+
   - name: data that was set aside triggers an alert
     interval: 1m
     input_series:

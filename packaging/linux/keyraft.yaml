@@ -11,7 +11,7 @@ admin_token_file: /var/lib/keyraft/admin.token
 # Daily backups. Put the credentials for S3 into /etc/keyraft/keyraft.env.
 # backup: {to: "s3://backups/keyraft"}
 
-# Choose one of the two before the first start. Only the first node creates the cluster.
+# Choose one of the two before the first start. Only the first node creates the cluster, for which it needs the section seal.
 #bootstrap: true
 #join: https://node1.example.com:9443
 #join_token_file: /etc/keyraft/join.token

@@ -37,6 +37,7 @@ type Config struct {
 	LeaderRegions []string `key:"leader_regions" help:"Regions that should hold the leader, the best first. A leader hands over to a voter in a better region once that voter has been healthy for ten seconds. Give every node the same list."`
 
 	APIAddr          string `key:"api_addr" default:"127.0.0.1:9763" help:"Address of the HTTP API. Port 0 picks a free port. With TLS, the default API address is 127.0.0.1:9443."`
+	PlainHTTP        bool   `key:"plain_http" help:"Serve the API to other machines without TLS and without a trusted proxy, because the network or a service mesh encrypts. A new cluster otherwise refuses that."`
 	APIAdvertise     string `key:"api_advertise_addr" help:"host:port at which other nodes and gateways reach the API. The default is the value of api_addr. Port 0 stands for the port that the process listens on."`
 	ClusterAddr      string `key:"cluster_addr" default:"127.0.0.1:9764" help:"Listen address for traffic between nodes (TLS 1.3). In dev mode, the default is a free port."`
 	ClusterAdvertise string `key:"cluster_advertise_addr" help:"host:port at which other nodes reach cluster_addr. The default is the value of cluster_addr. Port 0 stands for the port that the process listens on."`
@@ -109,11 +110,13 @@ type Proxy struct {
 	ClientCertHeader string   `key:"client_cert_header" help:"Header in which a trusted proxy passes the client certificate, such as Client-Cert (RFC 9440). The proxy must remove the certificate header from client requests. Without client_cert_header, Keyraft reads no certificate from any header."`
 }
 
-// Seal configures the source of the key that encrypts stored secrets. At most one field may be set.
+// Seal configures the source of the key that encrypts stored secrets. At most one source may be set.
 type Seal struct {
 	KeyFile string   `key:"key_file" help:"File with the sealing keys, one 32-byte key (base64 or hex) per line. The key on the first line encrypts new values, and every key in the file can decrypt."`
 	KeyEnv  string   `key:"key_env" help:"Name of the environment variable that holds the sealing keys, in the format of key_file."`
 	KeyExec []string `key:"key_exec" help:"Command that prints the sealing keys in the format of key_file, for example from a KMS. List the program and its arguments separately, because Keyraft runs the command without a shell."`
+
+	KeyInDataDir bool `key:"key_in_data_dir" help:"Let a new cluster without another source generate its sealing key in the data folder, and hand it to joining nodes. Whoever can copy that folder can then read all secrets."`
 }
 
 // NTLM configures NTLM authentication against a Windows domain.

@@ -152,15 +152,14 @@ func (c Config) validateProxy(k *checker) {
 // Warnings returns one sentence for each setting that is valid but risky or probably unintended.
 func (c Config) Warnings() []string {
 	var out []string
-	host, _, _ := net.SplitHostPort(c.APIAddr)
-	if !c.DevTLS && !c.TLS.IsEnabled() && !isLoopback(host) {
-		out = append(out, "api_addr "+c.APIAddr+" serves plain HTTP beyond this machine: set tls.cert_file and tls.key_file, or put a TLS proxy in front")
+	if c.exposesPlainHTTP() {
+		out = append(out, "api_addr "+c.APIAddr+" serves plain HTTP beyond this machine: set tls.cert_file and tls.key_file, or put a TLS proxy in front and name it in proxy.trusted")
 	}
 	if c.Bootstrap && !c.Dev && c.Issuer == "" {
 		out = append(out, "no issuer is configured, so tokens of a new cluster name the address of this API: set issuer to the URL that clients know this service by, such as https://login.example.com")
 	}
-	if c.Bootstrap && !c.Dev && c.Seal.KeyFile == "" && c.Seal.KeyEnv == "" && len(c.Seal.KeyExec) == 0 {
-		out = append(out, "no sealing key is configured, so one is kept in the data folder, beside what it protects: set seal.key_file, seal.key_env or seal.key_exec")
+	if c.Bootstrap && c.lacksSealSource() {
+		out = append(out, "no sealing key is configured, so it lies in the data folder, beside what it protects, and no new cluster starts: set seal.key_file, seal.key_env or seal.key_exec")
 	}
 	if c.SMTP.isExposed() {
 		out = append(out, "smtp.security is none, so password reset links cross the network in clear text: use starttls or tls")

@@ -87,7 +87,9 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 	w := &permissionEnv{
 		t: t, rows: rows, shared: map[string]pathObject{}, refused: map[string]refusedRequest{},
 		// Use production mode, which accepts fewer credentials than dev mode.
-		node: apitest.Start(t, map[string]string{"bootstrap": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0"}),
+		node: apitest.Start(t, map[string]string{
+			"bootstrap": "true", "seal-key-in-data-dir": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0",
+		}),
 	}
 	var err error
 	w.minter, err = tokens.NewMinter(w.node.SigningKeys, "permissions")

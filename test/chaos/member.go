@@ -147,10 +147,11 @@ func (m *member) isReady(ctx context.Context) error {
 // launch starts the member's process. The caller holds m.busy.
 func (r *round) launch(m *member, extra ...string) error {
 	args := slices.Concat(m.args, extra)
+	env := []string{"CHAOS_CLOCK_FILE=" + m.clockFile}
 	if m != r.gateway {
 		args = append(args, "--node-id", m.id)
+		env = append(env, "KEYRAFT_SEAL_KEY_IN_DATA_DIR=true") // an older program would refuse the flag
 	}
-	env := []string{"CHAOS_CLOCK_FILE=" + m.clockFile}
 	m.logStart = len(m.readLog())
 	p, err := proc.Start(proc.Spec{Bin: m.bin, Args: args, Log: m.log, PipeLog: true, Env: env})
 	m.process.Store(p)

@@ -293,7 +293,7 @@ func TestMetricsAndPprofStayOnTheOpsPort(t *testing.T) {
 	w.dev = false
 	ops := freePort(t)
 	n := w.newNode("n1", []string{
-		"--bootstrap", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token"),
+		"--bootstrap", "--seal-key-in-data-dir", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token"),
 	},
 		"--ops-addr", ops).run()
 

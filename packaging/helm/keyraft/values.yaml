@@ -97,7 +97,8 @@ config:
   log_format: json
 
 tls:
-  # The name of a Secret of type kubernetes.io/tls. Without it, the API uses plain HTTP.
+  # The name of a Secret of type kubernetes.io/tls. Without it, the API uses plain HTTP, for which a new cluster needs
+  # config.proxy.trusted or config.plain_http.
   existingSecret: ""
 
 service:
