@@ -46,9 +46,10 @@ soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot 
 	$(GO) run ./test/soak -plot docs/internals/reliability/soak.svg $(SOAK)
 
 .PHONY: golden
-golden: ## add the golden files and the lines of the schema that are new; it changes none that exists
+golden: ## add the golden files, the lines of the schema and the public names that are new; it changes none that exists
 	$(GO) test -vet=off -count=1 ./fsm -run '^TestGolden$$' -write-golden
 	$(GO) test -vet=off -count=1 ./test/arch -run '^TestProtobuf(Schema|Classes)$$' -update
+	$(GO) test -vet=off -count=1 ./cmd/keyraft/internal/cli -run '^TestPublicNamesStay$$' -add-names
 
 .PHONY: upgrade-data
 upgrade-data: ## close a format: record its data as test data, with the program of COMMIT (Linux)
