@@ -83,7 +83,7 @@ scale: bin/bench ## measure rate, latency and memory with growing numbers of cli
 	$(RUNBENCH) -scale build/scale.json $(BENCH)
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
-CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/upgrade ./test/sim
+CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/format0 ./test/e2e/upgrade ./test/sim
 # The tests of these packages tell stories through a whole server.
 SERVER_PACKAGES = ./test/api ./test/interop ./test/model
 # The tests of these packages check our tools for testing and measuring, and not Keyraft.

@@ -95,7 +95,7 @@ func (e *env) haltForStore(err error) {
 	var entry *fsm.EntryError
 	if storage.IsDamaged(err) || logstore.IsDamaged(err) {
 		err = fmt.Errorf("%w; a file is damaged: run 'keyraft operator repair %s' before the start", err, e.cfg.DataDir)
-	} else if errors.As(err, &entry) && !errors.Is(err, command.ErrNewer) {
+	} else if errors.As(err, &entry) && !errors.Is(err, command.ErrNewer) && !fsm.IsEarlierFormat(err) {
 		err = fmt.Errorf("%w; if every node stops at this entry, save the data with 'keyraft operator snapshot rescue --before %d'",
 			err, entry.Index)
 	}

@@ -55,6 +55,9 @@ func (id *identity) checkFormat(dir string) error {
 	case id.Format > dataFormat:
 		return fmt.Errorf("the data folder %s has the format %d, which is unknown to this binary: %w", dir, id.Format, command.ErrNewer)
 	}
+	if err := findEarlierFormat(dir); err != nil {
+		return fmt.Errorf("the data folder %s was written by %w", dir, err)
+	}
 	return nil
 }
 

@@ -28,7 +28,7 @@
 //	Applications             application*.go, api_key.go, subscription.go, team_departure.go
 //	What a change leads to   role_review.go, client_review.go, subscribers.go, api_key_review.go, change_events.go
 //	Revocations              revoke*.go, origin.go, receipt_tenants.go
-//	Deletions and backups    references.go, bin.go, undelete.go, restore*.go
+//	Deletions and backups    references.go, bin.go, undelete.go, restore*.go, earlier_formats.go
 package fsm
 
 import (
@@ -42,6 +42,7 @@ import (
 	"sync/atomic"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/format0"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -229,6 +230,9 @@ func apply(v *state.View, index, term uint64, entry []byte) (_ *state.View, _ []
 	}
 	commands := make([]command.Command, len(envelopes))
 	for i, e := range envelopes {
+		if v.Counters().Level <= 1 && format0.WritesOldAPI(e) {
+			return nil, nil, fmt.Errorf("it was written by %w", format0.ErrFormat0)
+		}
 		if commands[i], err = e.Decode(); err != nil {
 			return nil, nil, err
 		}

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/format0"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -60,7 +62,11 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	}
 
 	path := filepath.Join(dir, "scratch")
-	db, backup, err := buildStore(path, o, in)
+	var unconverted []string
+	db, backup, err := buildStore(path, o, in, func(db *storage.DB) (err error) {
+		unconverted, err = format0.Convert(db)
+		return err
+	})
 	if err != nil {
 		return RestoreReport{}, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
 	}
@@ -71,6 +77,7 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 
 	job := newRestore(backup, in.Header, p)
 	defer job.Close()
+	job.report.Warnings = unconverted
 	if err := job.run(); err != nil {
 		return job.report, err
 	}
@@ -244,6 +251,9 @@ func (r *restore) finishTenants() {
 		r.keepFetchedKeys(tenant)
 		r.replaceKeysOfReturning(tenant)
 		r.publishChanges()
+		for _, id := range r.ApplicationIDs(tenant, math.MaxInt) { // an old backup lacks them
+			r.publishOwner(tenant, id)
+		}
 		r.reviewSubscribers(tenant)
 		r.keepBlocks(tenant)
 		r.keepExternalTokensRevoked(tenant)

@@ -11,6 +11,7 @@ import (
 	"github.com/minio/highwayhash"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/format0"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -314,19 +315,32 @@ func (s *reader) verifyTrailer(count uint64) error {
 
 // InspectSnapshot verifies a whole snapshot stream and returns its header and row count.
 func InspectSnapshot(r io.Reader) (h Header, rows int64, err error) {
-	return InspectSealed(r, func([]byte) {})
+	return inspect(r, func(_, _ []byte) {})
 }
 
-// InspectSealed is InspectSnapshot, and passes each value to fn that is encrypted with a sealing key.
+// InspectSealed is InspectSnapshot for a backup, and passes each value to fn that is encrypted with a sealing key. It refuses a backup
+// that is too old to be restored.
 func InspectSealed(r io.Reader, fn func(sealed []byte)) (h Header, rows int64, err error) {
+	var survey format0.Survey
+	h, rows, err = inspect(r, func(key, value []byte) {
+		survey.Add(key, value)
+		if sealed := state.SealedValueIn(key, value); len(sealed) > 0 {
+			fn(sealed)
+		}
+	})
+	if err == nil && h.FeatureLevel <= 1 && errors.Is(survey.Err(), command.ErrUnreleased) {
+		err = fmt.Errorf("it was made by %w", command.ErrUnreleased)
+	}
+	return h, rows, err
+}
+
+func inspect(r io.Reader, fn func(key, value []byte)) (h Header, rows int64, err error) {
 	s, err := newReader(r)
 	if err != nil {
 		return Header{}, 0, err
 	}
 	err = s.eachRow(func(key, value []byte) error {
-		if sealed := state.SealedValueIn(key, value); len(sealed) > 0 {
-			fn(sealed)
-		}
+		fn(key, value)
 		rows++
 		return nil
 	})

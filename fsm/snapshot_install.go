@@ -114,7 +114,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	n, _ := storeNumber(old)
 	name := storeName(n + 1)
 	path := filepath.Join(f.cfg.Dir, name)
-	db, v, err := buildStore(path, f.cfg.Storage, s)
+	db, v, err := buildStore(path, f.cfg.Storage, s, refuseEarlierFormat)
 	if err != nil {
 		return errors.Join(fmt.Errorf("restore: %w", err), remove(path, f.cfg.Storage))
 	}
@@ -147,8 +147,9 @@ func remove(path string, o storage.Options) error {
 	return os.RemoveAll(path)
 }
 
-// buildStore builds and opens a store at path from a snapshot stream. It first removes anything at path.
-func buildStore(path string, o storage.Options, s *reader) (*storage.DB, *state.View, error) {
+// buildStore builds and opens a store at path from a snapshot stream. It first removes anything at path. If the snapshot may be
+// from before format 1, adapt gets its rows before they are loaded.
+func buildStore(path string, o storage.Options, s *reader, adapt func(*storage.DB) error) (*storage.DB, *state.View, error) {
 	if err := remove(path, o); err != nil {
 		return nil, nil, err
 	}
@@ -160,6 +161,12 @@ func buildStore(path string, o storage.Options, s *reader) (*storage.DB, *state.
 	if err != nil {
 		return nil, nil, err
 	}
+	if s.Header.FeatureLevel <= 1 {
+		if err := adapt(db); err != nil {
+			return nil, nil, errors.Join(err, db.CloseDirty())
+		}
+	}
+
 	v, err := state.Load(db)
 	if err != nil {
 		return nil, nil, errors.Join(err, db.CloseDirty())

@@ -26,8 +26,9 @@ var levels = [Level]levelStart{{kind: 1, field: 1}, {kind: 150, field: 200}}
 var (
 	// ErrNewer means that data comes from a newer release than this binary. The data is not damaged.
 	ErrNewer = errors.New("start a newer one; to go back to this release instead, restore a backup from before the upgrade into a new cluster (docs/operate/upgrade.md)")
-	// ErrUnreleased means that data has the format of a build from before the first release.
-	ErrUnreleased = errors.New("a build from before the first release, whose data no release can read; nothing was changed. " +
+	// ErrUnreleased means that data is from before format 0, the oldest that a release reads. The data is not damaged.
+	ErrUnreleased = errors.New("a build from before the first release, and older than format 0, so no release can read its data; " +
+		"nothing was changed. " +
 		"To keep its configuration, run 'keyraft export' with that build, and 'keyraft apply' at a new cluster with an empty data folder")
 )
 

@@ -202,6 +202,40 @@ func (b *Batch) reindex(key, value []byte, isDeleted bool) {
 	}
 }
 
+// HasLookups reports whether a record, which has this key in its own table, has lookups or counts among the lifetimes.
+func HasLookups(key []byte, record proto.Message) bool {
+	return hasLookups(key[0]) && len(lookupKeys(key, record))+len(lifetimeKeys(key, record)) > 0
+}
+
+// RebuildLookups makes the lookups those that follow from the stored records. It reads all of these, but none of the batch's own writes.
+func (b *Batch) RebuildLookups() {
+	var wanted []string
+	for _, t := range tables {
+		if hasLookups(t.Number) {
+			abortOn(b.db.Scan([]byte{t.Number}, []byte{t.Number + 1}, func(key, value []byte) error {
+				wanted = append(wanted, lookupKeys(key, must(t.DecodeRecord(value)))...)
+				return nil
+			}))
+		}
+	}
+	slices.Sort(wanted)
+
+	isStored := make([]bool, len(wanted))
+	abortOn(b.db.Scan([]byte{tableLookups}, []byte{tableLookups + 1}, func(key, _ []byte) error {
+		if i, isWanted := slices.BinarySearch(wanted, string(key)); isWanted {
+			isStored[i] = true
+		} else {
+			b.delete(key)
+		}
+		return nil
+	}))
+	for i, key := range wanted {
+		if !isStored[i] {
+			b.set([]byte(key), nil, nil)
+		}
+	}
+}
+
 // storedRecord decodes a row anew, since a caller may have changed the record that it has read. It returns nil if there is no row.
 func (b *Batch) storedRecord(key []byte) proto.Message {
 	if key[0] == tableClients { // spares a read from disk

@@ -31,6 +31,7 @@ var speakToOneDoor = []string{
 	"cluster/admission.go",             // a node that cannot join
 	"httpapi/pages/branding.go",        // CSS
 	"fsm/command/level.go",             // a node that cannot start
+	"fsm/format0/format0.go",           // the same
 	"httpapi/router.go",                // a programmer's mistake
 	"identity/scim/",                   // SCIM's own methods
 	"keymanagers/check_advice.go",      // the commands of a check
