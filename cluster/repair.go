@@ -76,9 +76,6 @@ func isDamage(err error) bool {
 	if storage.IsDamaged(err) {
 		return true
 	}
-	if fsm.IsEarlierFormat(err) {
-		return false
-	}
 	var errno syscall.Errno
 	return !logstore.IsLocked(err) && !errors.Is(err, command.ErrNewer) && !errors.Is(err, storage.ErrBroken) &&
 		(!errors.As(err, &errno) || errno == syscall.ENOENT)

@@ -47,8 +47,8 @@ func SurveyState(dir string) (state.Position, error) {
 // SurveySnapshot is like SurveyState for a snapshot. It reads only the header of one that ends at the index applied or before.
 func SurveySnapshot(r io.Reader, applied uint64) error {
 	s, err := newReader(r)
-	if err != nil {
-		return err
+	if err != nil { // in a folder with today's mark, an older mark here is damage
+		return ErrSnapshot
 	}
 	if s.Header.FeatureLevel > 1 || s.Header.Index <= applied {
 		return nil
