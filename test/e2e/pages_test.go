@@ -69,7 +69,7 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 // exports holds the database exports from another server that the docs assume.
 var exports = map[string]string{
 	"apps.csv":  "CONSUMER_KEY,CONSUMER_SECRET,APP_NAME,CALLBACK_URL,GRANT_TYPES\nold-shop,kept-since-WSO2-a1b2c3d4,Shop,https://shop.example/cb,authorization_code refresh_token\n",
-	"users.csv": "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,UM_REQUIRE_CHANGE,UM_ROLE_NAME\nann,R6nV2OOzLhPqSHfrCyJ8OUxrYAoWBOSLmGYk+D0A3gA=,c2FsdHNhbHRzYWx0,0,sales\n",
+	"users.csv": "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,UM_REQUIRE_CHANGE,UM_ROLE_NAME,ACCOUNT_LOCKED\nann,R6nV2OOzLhPqSHfrCyJ8OUxrYAoWBOSLmGYk+D0A3gA=,c2FsdHNhbHRzYWx0,0,sales,\n",
 }
 
 func runPage(t *testing.T, name string, commands int, prints []string) {

@@ -46,7 +46,7 @@ each row that was adjusted, differs from the existing record, or was refused. Th
 is 1 if a row differs or was refused.`,
 		Example: "  keyraft import wso2 --clients apps.csv --scope \"openid orders:read\" --dry-run\n" +
 			"  keyraft import wso2 --clients apps.csv --users users.csv --applications applications.csv \\\n" +
-			"    --subscriptions subscriptions.csv --tiers tiers.csv --apis exported/ --tenant acme\n" +
+			"    --subscriptions subscriptions.csv --tiers tiers.csv --deny-policies deny.csv --apis exported/\n" +
 			"  keyraft import wso2 --users users.csv --password-hash pbkdf2-sha256,i=10000 --output json > report.json",
 		Args: requireArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -86,6 +86,7 @@ is 1 if a row differs or was refused.`,
 	f.StringVar(&files.Applications, "applications", "", "CSV file with the rows of AM_APPLICATION and their keys")
 	f.StringVar(&files.Subscriptions, "subscriptions", "", "CSV file with the rows of AM_SUBSCRIPTION")
 	f.StringVar(&files.Tiers, "tiers", "", "CSV file with the rows of AM_POLICY_SUBSCRIPTION")
+	f.StringVar(&files.DenyPolicies, "deny-policies", "", "CSV file with the rows of AM_BLOCK_CONDITIONS")
 	f.StringVar(&files.APIs, "apis", "", "folder with the projects that apictl has exported, zipped or not")
 	f.StringSliceVar(&scopes, "scope", nil, "scopes that the clients may request (default: the OpenID Connect scopes)")
 	f.StringVar(&converter.Hash, "password-hash", "sha256", "hash format of UM_USER_PASSWORD: sha256, sha512, or pbkdf2-sha256,i=ITERATIONS (or pbkdf2-sha512)")

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
@@ -30,7 +32,7 @@ func TestASecondImportBringsNoDeletedRecordBack(t *testing.T) {
 		"hydra": {writeTempCSV(t, `[{"client_id":"job","client_secret":"`+wso2Secret+`","grant_types":["client_credentials"]}]`)},
 		"wso2": {
 			"--clients", writeTempCSV(t, wso2Apps+"job,"+wso2Secret+",Job,,client_credentials,0,0,ACTIVE,"+commonTimes+",,\n"),
-			"--users", writeTempCSV(t, wso2Users+"ann,"+wso2Digest+","+wso2Salt+",false,-1234,,,\n"),
+			"--users", writeTempCSV(t, wso2Users+"ann,"+wso2Digest+","+wso2Salt+",false,-1234,,,,\n"),
 		},
 	} {
 		t.Run(server, func(t *testing.T) {
@@ -66,7 +68,7 @@ func TestAnImportRemembersTheRecordsThatItFinds(t *testing.T) {
 
 func TestAnotherSpellingBringsNoDeletedUserBack(t *testing.T) {
 	t.Parallel()
-	o, rest := apitest.StartDev(t).Admin(t), ","+wso2Digest+","+wso2Salt+",false,-1234,,,\n"
+	o, rest := apitest.StartDev(t).Admin(t), ","+wso2Digest+","+wso2Salt+",false,-1234,,,,\n"
 	runMigration(t, o, 0, "wso2", "--users", writeTempCSV(t, wso2Users+"Ann"+rest))
 	ann := o.Expect(200, "GET", "/admin/v1/users?username=ann", nil).JSON["items"].([]any)[0].(map[string]any)
 	o.Expect(204, "DELETE", "/admin/v1/users/"+ann["id"].(string), nil)
@@ -81,7 +83,7 @@ func TestRecreateRevivesOnlyOneKindOfRecord(t *testing.T) {
 			"clients":[{"clientId":"job","secret":"`+wso2Secret+`","serviceAccountsEnabled":true,"standardFlowEnabled":false}]}`)},
 		"wso2": {
 			"--clients", writeTempCSV(t, wso2Apps+"job,"+wso2Secret+",Job,,client_credentials,0,0,ACTIVE,"+commonTimes+",,\n"),
-			"--users", writeTempCSV(t, wso2Users+"job,"+wso2Digest+","+wso2Salt+",false,-1234,,,\n"),
+			"--users", writeTempCSV(t, wso2Users+"job,"+wso2Digest+","+wso2Salt+",false,-1234,,,,\n"),
 		},
 	} {
 		t.Run(server, func(t *testing.T) {
@@ -118,4 +120,57 @@ func TestAnImportedProviderLetsNoNewUserIn(t *testing.T) {
 
 	o.Expect(200, "PATCH", "/admin/v1/identity-providers/corp", `{"provision":true}`)
 	importBanned("bob", "d88e1944-a795-4045-9564-af4676e8519f") // a later run must still bring the links
+}
+
+func TestASecondImportReportsWhoIsGone(t *testing.T) {
+	t.Parallel()
+	realm := func(names ...string) []string {
+		var users, clients []string
+		for _, name := range names {
+			users = append(users, `{"id":"c88e1944-a795-4045-9564-af4676e8519`+name[:1]+`","username":"`+name+`","enabled":true}`)
+			clients = append(clients, `{"clientId":"`+name+`-job","secret":"`+wso2Secret+`","serviceAccountsEnabled":true,"standardFlowEnabled":false}`)
+		}
+		return []string{"keycloak", writeTempCSV(t,
+			`{"realm":"shop","enabled":true,"users":[`+strings.Join(users, ",")+`],"clients":[`+strings.Join(clients, ",")+`]}`)}
+	}
+	tables := func(names ...string) []string {
+		users, clients := wso2Users, wso2Apps
+		for _, name := range names {
+			users += name + "," + wso2Digest + "," + wso2Salt + ",false,-1234,,,,\n"
+			clients += name + "-job," + wso2Secret + ",Job,,client_credentials,0,0,ACTIVE," + commonTimes + ",,\n"
+		}
+		return []string{"wso2", "--users", writeTempCSV(t, users), "--clients", writeTempCSV(t, clients)}
+	}
+
+	for server, export := range map[string]func(...string) []string{"keycloak": realm, "wso2": tables} {
+		t.Run(server, func(t *testing.T) {
+			o := apitest.StartDev(t).Admin(t)
+			o.Expect(201, "POST", "/admin/v1/users", `{"username":"own"}`)
+			runMigration(t, o, 0, export("ann", "bob")...)
+
+			for _, more := range [][]string{{"--dry-run"}, nil} {
+				report := apitest.ToJSON(runMigration(t, o, 0, append(export("ann"), more...)...))
+				assert.Contains(t, report, "keyraft user disable @bob")
+				assert.Contains(t, report, "keyraft client disable bob-job")
+				assert.Equal(t, 2, strings.Count(report, "all its access"), report)
+			}
+
+			require.Zero(t, cliCall{args: []string{"user", "disable", "@bob", "--yes"}, env: o.Env()}.run(t).code)
+			assert.NotContains(t, apitest.ToJSON(runMigration(t, o, 0, export("ann")...)), "@bob")
+		})
+	}
+}
+
+func TestAnImportedClientShowsNoRoleOfOurs(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	runMigration(t, o, 0, "keycloak", writeTempCSV(t, `{"realm":"shop","enabled":true,"roles":{"realm":[{"name":"admin"},{"name":"clerk"}]},
+		"clients":[{"clientId":"web","secret":"`+wso2Secret+`","redirectUris":["https://shop.example/cb"]}]}`))
+	claimsOf := func(name string, roles ...string) string {
+		id := o.Expect(201, "POST", "/admin/v1/users", map[string]any{"username": name, "roles": roles}).Field("id")
+		return o.Expect(200, "POST", "/admin/v1/clients/web/token-preview", map[string]any{"user": id}).Body
+	}
+
+	assert.Contains(t, claimsOf("theirs", "shop/admin"), `"realm_access":{"roles":["admin"]}`)
+	assert.Contains(t, claimsOf("ours", "admin", "clerk"), `"realm_access":{"roles":["clerk"]}`)
 }

@@ -28,7 +28,7 @@ func TestImportsReportEveryUnknownMember(t *testing.T) {
 		"hydra": `{@,"items":[{"client_id":"c","token_endpoint_auth_method":"none",@}]}`,
 		"wso2 --clients": "CONSUMER_KEY,CONSUMER_SECRET,GRANT_TYPES,CALLBACK_URL,@\n" +
 			"c,a-secret-of-enough-length,client_credentials,,\nd,a-secret-of-enough-length,client_credentials,,hunter2\n",
-		"wso2 --users": "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,@\nu,,,hunter2\n",
+		"wso2 --users": "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,ACCOUNT_LOCKED,@\nu,,,,hunter2\n",
 	} {
 		count, form := strings.Count(export, "@"), `"NEW%02d":"hunter2"`
 		if strings.HasPrefix(command, "wso2") {

@@ -24,7 +24,7 @@ const (
 	wso2Digest  = "lhZ/pupNZrvEHtPGEBXpEhA3zyVGGJczqhQAnS9Lmpk="
 	wso2PBKDF2  = "whbJcHkQvyzOFsVuVIcpZWJ+u1xg+xw0TM56oakA8Pw="
 	wso2Apps    = "consumer_key,consumer_secret,app_name,callback_url,grant_types,pkce_mandatory,pkce_support_plain,app_state,user_access_token_expire_time,app_access_token_expire_time,refresh_token_expire_time,id_token_expire_time,oauth_version,tenant_id,bypass_client_credentials,token_type\n"
-	wso2Users   = "um_user_name,um_user_password,um_salt_value,um_require_change,um_tenant_id,email,given_name,um_role_name\n"
+	wso2Users   = "um_user_name,um_user_password,um_salt_value,um_require_change,um_tenant_id,account_locked,email,given_name,um_role_name\n"
 	manyGrants  = "refresh_token urn:ietf:params:oauth:grant-type:saml2-bearer password client_credentials iwa:ntlm authorization_code urn:ietf:params:oauth:grant-type:jwt-bearer"
 	commonTimes = "3600,3600,86400,3600,OAuth-2.0,-1234"
 )
@@ -90,13 +90,13 @@ func TestImportWSO2(t *testing.T) {
 	o.Expect(201, "POST", "/admin/v1/roles", `{"name":"ops"}`)
 	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"keyraft:apis","roles":["ops"]}`)
 	users := writeTempCSV(t, wso2Users+
-		"ann,"+wso2Digest+","+wso2Salt+",false,-1234,ann@example.com,Ann,Internal/subscriber\n"+
-		"ann,"+wso2Digest+","+wso2Salt+",false,-1234,ann@example.com,Ann,staff\n"+
-		"ann,"+wso2Digest+","+wso2Salt+",false,-1234,ann@example.com,Ann,ops\n"+
-		"admin,"+wso2Digest+","+wso2Salt+",false,-1234,,,admin\n"+
-		"old,4QrcOUm6Wau+VuBX8g+IPg==,"+wso2Salt+",false,-1234,,,\n"+ // MD5
-		"bad name,"+wso2Digest+","+wso2Salt+",false,-1234,,,\n")
-	slow := writeTempCSV(t, wso2Users+"bob,"+wso2PBKDF2+","+wso2Salt+",f,-1234,,Bob,staff\n")
+		"ann,"+wso2Digest+","+wso2Salt+",false,-1234,,ann@example.com,Ann,Internal/subscriber\n"+
+		"ann,"+wso2Digest+","+wso2Salt+",false,-1234,,ann@example.com,Ann,staff\n"+
+		"ann,"+wso2Digest+","+wso2Salt+",false,-1234,,ann@example.com,Ann,ops\n"+
+		"admin,"+wso2Digest+","+wso2Salt+",false,-1234,,,,admin\n"+
+		"old,4QrcOUm6Wau+VuBX8g+IPg==,"+wso2Salt+",false,-1234,,,,\n"+ // MD5
+		"bad name,"+wso2Digest+","+wso2Salt+",false,-1234,,,,\n")
+	slow := writeTempCSV(t, wso2Users+"bob,"+wso2PBKDF2+","+wso2Salt+",f,-1234,,,Bob,staff\n")
 	r := runImport(t, o, 1, "--users", users)
 	assert.Equal(t, "map[user:map[created:3 refused:1]]", fmt.Sprint(r.Count), "imported %v: %v", r.Count, r.Rows)
 	r = runImport(t, o, 0, "--users", slow, "--password-hash", "pbkdf2-sha256,i=10000")

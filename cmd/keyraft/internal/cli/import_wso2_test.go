@@ -121,7 +121,7 @@ func (s *site) writeWSO2Export() []string {
 		clients += id + "," + wso2Secret + "," + name + ",,client_credentials,0,0,ACTIVE," + commonTimes + ",,JWT\n"
 	}
 
-	user := "," + wso2Digest + "," + wso2Salt + ",false,-1234,,,"
+	user := "," + wso2Digest + "," + wso2Salt + ",false,-1234,,,,"
 	return []string{
 		"wso2", "--users", s.write(wso2Users + "ann" + user + "manager\nbob" + user + "Internal/subscriber\n"), "--clients", s.write(clients),
 		"--applications", s.write(wso2Applications), "--subscriptions", s.write(wso2Subscriptions), "--apis", folder,
@@ -265,7 +265,7 @@ func TestWSO2sReportSaysHowScriptsAndDevelopersGetIn(t *testing.T) {
 	s := startSite(t)
 	s.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"wso2_compatibility":true}`)
 	args := []string{
-		"wso2", "--users", s.write(wso2Users + "bob," + wso2Digest + "," + wso2Salt + ",false,-1234,,,Internal/subscriber\n"),
+		"wso2", "--users", s.write(wso2Users + "bob," + wso2Digest + "," + wso2Salt + ",false,-1234,,,,Internal/subscriber\n"),
 		"--clients", s.write(wso2Apps + "ID," + wso2Secret + ",rest_api_client,,password client_credentials,0,0,ACTIVE," + commonTimes + ",,\n"),
 	}
 	report := s.migrate(0, args...)
@@ -293,4 +293,26 @@ func TestWSO2sReportHasALineForEachNote(t *testing.T) {
 	got := cliCall{args: []string{"import", "wso2", "--apis", folder, "--dry-run"}, env: apitest.StartDev(t).Admin(t).Env()}.run(t)
 	assert.Regexp(t, `(?m)in part +corsConfiguration .* other origins fail: .* allowed_origins$`, got.out)
 	assert.Regexp(t, `(?m)in part +opaPolicy .* 'keyraft api import FOLDER' with --scheme opaPolicy=SCOPE`, got.out)
+}
+
+func TestWhatWSO2DeniesStaysDenied(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	policies := s.write(`condition_id,type,block_condition,enabled,domain,uuid
+1,APPLICATION,ann@carbon.super:Till,true,carbon.super,a
+2,USER,bob,true,carbon.super,b
+3,APPLICATION,CORP/carl:Batch,false,carbon.super,c
+4,API,/orders/2.0.0,true,carbon.super,d
+5,IP,"{""fixedIp"":""192.0.2.7""}",true,carbon.super,e
+`)
+	report := s.migrate(1, append(s.writeWSO2Export(), "--deny-policies", policies)...)
+
+	tokens := s.requestWSO2Tokens()
+	for _, denied := range []string{"till", "till-test", "bob", "partner-test"} {
+		assert.Empty(t, tokens[denied], denied)
+	}
+	assert.Equal(t, 200, s.withToken("GET", "/orders/1.0.0/order/7", tokens["batch"]).Status, "that policy is switched off")
+	expectFields(t, s.admin, "users?username=bob", `"enabled":false`)
+	expectFields(t, s.admin, "apis", `!"/orders/2.0.0"`, `!"version":"2.0.0"`)
+	expectGaps(t, report, map[string][]string{"Orders:2.0.0": {"deny policy"}, "wso2": {"192.0.2.7"}})
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -138,7 +139,8 @@ func (m *Importer) NoteKeptAccess(server, caller, access, command string) {
 // NoteKeptSubscription calls NoteKeptAccess for a subscription, if that is active.
 func (m *Importer) NoteKeptSubscription(server, caller string, s Subscription) {
 	if s.State == "active" {
-		m.NoteKeptAccess(server, caller, "its subscription to "+s.API, "keyraft subscription delete "+s.API+" --application "+s.Application)
+		m.NoteKeptAccess(server, caller, "its subscription to "+s.API,
+			"keyraft subscription delete "+wording.ShellWord(s.API)+" --application "+wording.ShellWord(s.Application))
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 var errDeleted = errors.New("the tenant has had it before, and it has been deleted or renamed here")
@@ -89,24 +88,32 @@ func (m *Importer) adviseOnDeleted(r *Row) string {
 	return "take it out of the export, or " + advice
 }
 
-// createOnce creates the row's record. It returns errDeleted if an earlier import has done so, and the record is gone.
-func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, error) {
+// onceKey returns what identifies the row's record in every export of its source.
+func (r *Row) onceKey() string {
 	imported, _ := r.Body["imported"].(map[string]any)
 	id, _ := imported["id"].(string) // it outlasts a new name at the other server
 	if id == "" && r.Kind == KindUser {
 		id, _ = identity.FoldName(r.Name) // the server refuses an invalid name
 	}
+	return cmp.Or(id, r.origin, r.Name)
+}
 
+// onceQuery returns the query by which the server remembers a creation. A hash fits into a URL, and keeps people's names out of logs.
+func onceQuery(key string) url.Values {
+	return url.Values{"once": {fmt.Sprintf("%x", sha256.Sum256([]byte(key)))}}
+}
+
+// createOnce creates the row's record. It returns errDeleted if an earlier import has done so, and the record is gone.
+func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, error) {
 	creation := NewCreation(r.Kind, r.Body)
 	creation.Path = cmp.Or(r.path, creation.Path)
-	// A hash fits into a URL, and keeps people's names out of logs.
-	creation.Query = url.Values{"once": {fmt.Sprintf("%x", sha256.Sum256([]byte(cmp.Or(id, r.origin, r.Name))))}}
+	creation.Query = onceQuery(r.onceKey())
 	if r.Kind == KindSubscription { // it is no new subscriber
 		creation.Query.Set("ignore_deprecation", "true")
 	}
 
 	answer, err := m.Send(ctx, creation)
-	if refusal, ok := errors.AsType[*admin.Error](err); !ok || refusal.Problem.Code != "exists" || refusal.Problem.Field != "once" {
+	if !wasCreatedBefore(err) {
 		return answer, err
 	}
 

@@ -85,6 +85,7 @@ type Importer struct {
 	mu              sync.Mutex
 	count           map[string]map[string]int // by kind and result
 	rows            []*Row                    // rows with details to report
+	exported        map[[2]string]bool        // the kind and onceKey of each user and client
 	noted           map[Gap]bool              // about the whole export
 	knownRoles      sync.Map                  // names of the roles known to exist
 	privilegedRoles map[string]string         // role to the administrative scope that it grants; nil until loaded
@@ -240,7 +241,10 @@ func (m *Importer) send(ctx context.Context, r *Row) error {
 	defer m.mu.Unlock()
 	r.Result = cmp.Or(r.Result, ResultCreated)
 	if m.count == nil {
-		m.count = map[string]map[string]int{}
+		m.count, m.exported = map[string]map[string]int{}, map[[2]string]bool{}
+	}
+	if r.Kind == KindUser || r.Kind == KindClient {
+		m.exported[[2]string{r.Kind, r.onceKey()}] = true
 	}
 	if m.count[r.Kind] == nil {
 		m.count[r.Kind] = map[string]int{}

@@ -74,11 +74,17 @@ func ReadTable(r io.Reader) (*Table, error) {
 
 // RequireColumns returns an error that lists the named columns missing from the table, if any.
 func (t *Table) RequireColumns(names ...string) error {
-	names = slices.DeleteFunc(names, func(name string) bool { _, ok := t.columns[name]; return ok })
+	names = slices.DeleteFunc(names, t.HasColumn)
 	if len(names) > 0 {
 		return fmt.Errorf("it has no column %s; see docs/guides/migrate/from-wso2.md for the statement that exports the file", strings.Join(names, ", "))
 	}
 	return nil
+}
+
+// HasColumn reports whether the table has the named column.
+func (t *Table) HasColumn(name string) bool {
+	_, ok := t.columns[name]
+	return ok
 }
 
 // Next advances to the next row. It returns false at the end of the file or on an error, which it stores in

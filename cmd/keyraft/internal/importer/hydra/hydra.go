@@ -205,7 +205,10 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 	if err := m.ImportRows(ctx, importer.KindScope, newScopes); err != nil {
 		return err
 	}
-	return m.ImportRows(ctx, importer.KindClient, rows)
+	if err := m.ImportRows(ctx, importer.KindClient, rows); err != nil {
+		return err
+	}
+	return m.NoteGone(ctx, "hydra", importer.KindClient)
 }
 
 // listNewScopes returns a row for each scope of the clients that the tenant lacks. Hydra has no records of scopes.

@@ -43,8 +43,8 @@ type converter struct {
 	// limitsOffline is true if some user lacks the role offline_access. Only then must the scope require it.
 	limitsOffline bool
 	usesOffline   bool // some user has that role
-	// hasSameRoleNames is true if a role of the tenant would look like one of the realm in tokens.
-	hasSameRoleNames bool
+	// hasOwnClientRoles is true if a role of the tenant would look like that of a client in tokens.
+	hasOwnClientRoles bool
 	// sessionLifetime is the tenant's, in seconds, or 0 if it is not known.
 	sessionLifetime int64
 	tenantGroups    map[string]importer.NamedRecord
@@ -116,7 +116,7 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 			return err
 		}
 	}
-	return nil
+	return m.NoteGone(ctx, r.Realm, importer.KindUser, importer.KindClient)
 }
 
 // announceNames tells the migration the names of all records, since each kind is converted only when its turn comes.
@@ -313,6 +313,9 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 		return nil, err
 	}
 	mark := k.mark()
+	for name, role := range existing {
+		k.hasOwnClientRoles = k.hasOwnClientRoles || strings.Contains(name, "/") && !strings.HasSuffix(role.Description, mark)
+	}
 	isTaken := func(name string) (bool, error) {
 		role, exists := existing[name]
 		scope, err := k.AdminScopeOfRole(ctx, name)
@@ -341,7 +344,6 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 		}
 		if taken {
 			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "use the new name when you assign it; tokens keep the old one")
-			k.hasSameRoleNames = k.hasSameRoleNames || r.Name != "admin" // administrators can give themselves any role anyway
 			r.Name = k.realm.Realm + "/" + r.Name
 			if taken, err = isTaken(r.Name); err != nil {
 				return nil, err

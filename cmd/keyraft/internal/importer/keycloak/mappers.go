@@ -404,8 +404,10 @@ func (p *mapping) convertRoleMapper(m realmMapper, rule clients.ClaimRule) {
 
 // addRoles adds a rule for roles, limited to those that the client may see. isRead tells which roles the rule reads.
 func (p *mapping) addRoles(rule clients.ClaimRule, isRead func(roleRef) bool) {
+	// Every tenant has roles that look like the realm's, such as admin. Those of clients can be too many to list without need.
+	showsOthers := rule.Source == clients.SourceRealmRoles || p.hasOwnClientRoles
 	renamed := p.listRenamedRoles()
-	if *p.client.FullScopeAllowed && !p.hasSameRoleNames && len(renamed) == 0 {
+	if *p.client.FullScopeAllowed && !showsOthers && len(renamed) == 0 {
 		p.add(rule)
 		return
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // otherMethod stands for the methods that no operation names.
@@ -40,7 +41,7 @@ func (g *Gateway) findCounterparts(ctx context.Context, m *importer.Migration, a
 			}
 			if a.counterpart.isOnlyPublicHere() && other.ExpandedContext() == a.context {
 				m.NoteServerGap(g.Product, fmt.Sprintf("the API %s keeps public operations that are not public in the export", a.Name),
-					"to end that, change its operations with 'keyraft api update "+a.Name+"'")
+					"to end that, change its operations with 'keyraft api update "+wording.ShellWord(a.Name)+"'")
 			}
 		}
 	}
@@ -181,10 +182,13 @@ func (g *Gateway) noteExcess(m *importer.Migration, a *api, c importedConsumer, 
 	if s.State != "active" {
 		return
 	}
-	scopes := cmp.Or(strings.Join(a.keepGiven(c.Consumer, s.Scopes), ","), `""`)
-	command := fmt.Sprintf("keyraft subscription update %s --application %s --scope %s", s.API, c.id, scopes)
+	scopes := `""`
+	if given := a.keepGiven(c.Consumer, s.Scopes); len(given) > 0 {
+		scopes = wording.ShellWord(strings.Join(given, ","))
+	}
+	command := fmt.Sprintf("keyraft subscription update %s --application %s --scope %s", wording.ShellWord(s.API), c.id, scopes)
 	if a.findExcess(c.Consumer) != "" { // it needs no scope for that
-		command = "keyraft api update " + s.API + " --operation \"METHOD PATH=SCOPE\""
+		command = "keyraft api update " + wording.ShellWord(s.API) + " --operation \"METHOD PATH=SCOPE\""
 	}
 	m.NoteKeptAccess(g.Product, "the consumer "+c.Name, a.findExcess(c.Consumer, s.Scopes...), command)
 }

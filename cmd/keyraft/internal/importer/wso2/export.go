@@ -19,8 +19,8 @@ const (
 
 // Files holds the paths of an export. Each may be empty.
 type Files struct {
-	Users, Clients, Applications, Subscriptions, Tiers string // tables
-	APIs                                               string // a folder with apictl's projects
+	Users, Clients, Applications, Subscriptions, Tiers, DenyPolicies string // tables
+	APIs                                                             string // a folder with apictl's projects
 }
 
 // application holds the rows of AM_APPLICATION with one UUID.
@@ -58,6 +58,7 @@ type migration struct {
 	applications  []*application
 	byUUID        map[string]*application
 	subscriptions []subscription
+	denials       denials
 
 	unfitUsers map[string]bool          // those of the export that are refused, or are another here
 	clients    map[string]*importer.Row // by ID
@@ -76,6 +77,7 @@ func (w *Converter) Import(ctx context.Context, run *importer.Importer, files Fi
 	m := &migration{Importer: run, Converter: w, files: files, byUUID: map[string]*application{}, clients: map[string]*importer.Row{}}
 	m.knownOwners = map[[2]string]bool{}
 	m.grants = map[string]bool{}
+	m.denials = denials{}
 	if err := m.read(); err != nil {
 		return err
 	}
@@ -85,13 +87,31 @@ func (w *Converter) Import(ctx context.Context, run *importer.Importer, files Fi
 			return err
 		}
 	}
-	return nil
+
+	m.noteDenials()
+	var covered []string
+	if files.Users != "" {
+		covered = append(covered, importer.KindUser)
+	}
+	if files.Clients != "" {
+		covered = append(covered, importer.KindClient)
+	}
+	return m.NoteGone(ctx, product, covered...)
 }
 
 func (m *migration) read() (err error) {
+	if err := m.ReadFile(m.files.DenyPolicies, []string{"TYPE", "ENABLED"}, m.readDenial); err != nil {
+		return err
+	}
 	if m.projects, err = readProjects(m.files.APIs); err != nil {
 		return err
 	}
+	for _, p := range m.projects {
+		if context := p.inWSO2.ExpandedContext(); m.denials.covers(denyAPI, context) {
+			p.Refuse("a deny policy blocks it", "take that policy out of the file if the API should work")
+		}
+	}
+
 	if err := m.AnnounceFile(m.files.Clients, importer.KindClient, m.ReadClients); err != nil {
 		return err
 	}
@@ -140,6 +160,10 @@ func (m *migration) importUsers(ctx context.Context) error {
 	err := m.ImportFile(ctx, m.files.Users, importer.KindUser, func(t *importer.Table, emit func(*importer.Row)) {
 		m.ReadUsers(t, func(r *importer.Row) {
 			m.hasSubscribers = m.hasSubscribers || slices.Contains(r.Roles, importer.SubscriberRole)
+			if r.Result == "" && m.denials.covers(denyUser, r.Name) {
+				r.Body["enabled"] = false
+				r.NoteChange("the account is disabled, because a deny policy blocks it")
+			}
 			emit(r)
 		})
 	}, HarmlessColumns())
@@ -181,7 +205,7 @@ func (m *migration) importApplications(ctx context.Context) error {
 	m.earlier = existing
 	for _, app := range m.applications {
 		if owner, _ := existing[app.origin()]["owner"].(string); owner != "" {
-			m.knownOwners[[2]string{m.ownerNameOf(app), owner}] = true
+			m.knownOwners[[2]string{m.localName(app.owner), owner}] = true
 		}
 	}
 	var rows []*importer.Row
@@ -196,9 +220,9 @@ func (m *migration) importApplications(ctx context.Context) error {
 
 func (app *application) origin() string { return product + "/" + app.uuid }
 
-// ownerNameOf returns the owner's name here. WSO2 adds the tenant's domain to the names of its users, but not always in carbon.super.
-func (m *migration) ownerNameOf(app *application) string {
-	name := strings.TrimPrefix(app.owner, "PRIMARY/")
+// localName returns a user's name here. WSO2 adds the tenant's domain to the names of its users, but not always in carbon.super.
+func (m *migration) localName(inWSO2 string) string {
+	name := strings.TrimPrefix(inWSO2, "PRIMARY/")
 	if short, hasDomain := strings.CutSuffix(name, "@carbon.super"); hasDomain {
 		return short
 	}
@@ -206,12 +230,13 @@ func (m *migration) ownerNameOf(app *application) string {
 }
 
 func (m *migration) convertApplication(ctx context.Context, app *application, existing importer.Applications) error {
-	name := m.ownerNameOf(app)
+	name := m.localName(app.owner)
 	user, err := m.FindUser(ctx, name)
 	owner, _ := user["id"].(string)
 
 	enabled := slices.Contains([]string{"APPROVED", "UPDATE_PENDING", "DELETE_PENDING"}, app.status)
-	r := existing.NewRow(name+"/"+app.name, app.origin(), map[string]any{"name": app.name, "enabled": enabled})
+	isDenied := m.denials.covers(denyApplication, name+":"+app.name) || m.denials.namesUser(name)
+	r := existing.NewRow(name+"/"+app.name, app.origin(), map[string]any{"name": app.name, "enabled": enabled && !isDenied})
 	r.SetTexts(map[string]string{"description": app.about})
 	r.Line = app.line
 	app.row = r
@@ -233,6 +258,9 @@ func (m *migration) convertApplication(ctx context.Context, app *application, ex
 
 	if !enabled {
 		r.NoteGap(fmt.Sprintf("it is disabled, because its status is %.32s", app.status), "enable it if it should work")
+	}
+	if isDenied {
+		r.NoteGap("it is disabled, because a deny policy blocks it or its owner", "enable it if it should work")
 	}
 	if app.tier != "" && app.tier != unlimited {
 		r.NoteGap(fmt.Sprintf("its own tier %.100s is left out, because only subscriptions have plans", app.tier), "choose lower plans for them")

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -97,7 +98,7 @@ func (m *migration) noteGrants(ctx context.Context) error {
 	if len(off) > 0 {
 		m.NoteServerGap(product, "clients have grants that the tenant does not allow: "+strings.Join(off, ", "),
 			fmt.Sprintf("run 'keyraft tenant set %s grant_types=%s', without those that no client uses",
-				m.Tenant, strings.Join(slices.Concat(off, tenant.Allowed), ",")))
+				m.Tenant, wording.ShellWord(strings.Join(slices.Concat(off, tenant.Allowed), ","))))
 	}
 	return nil
 }
@@ -122,6 +123,6 @@ func (m *migration) notePortalAccess(ctx context.Context) error {
 			cmp.Or(strings.Join(scopes[oauth.ScopeAdmin].Roles, ","), oauth.RoleAdmin))
 	}
 	m.NoteServerGap(product, "users with the role "+importer.SubscriberRole+" cannot see their applications in the portal",
-		fmt.Sprintf("run 'keyraft scope %s %s --role %s'", verb, oauth.ScopeApplications, strings.Join(roles, ",")))
+		fmt.Sprintf("run 'keyraft scope %s %s --role %s'", verb, oauth.ScopeApplications, wording.ShellWord(strings.Join(roles, ","))))
 	return nil
 }

@@ -292,10 +292,22 @@ func (w *Converter) convertGrants(r *importer.Row, names, callbacks []string) {
 	r.Body["redirect_uris"] = callbacks
 }
 
+var errNoLocks = usage.Errorf("it does not say which accounts are locked, so they would arrive enabled. Add these lines to the query's columns:\n%s\n%s",
+	lockColumn("accountLocked", "ACCOUNT_LOCKED"), lockColumn("accountDisabled", "ACCOUNT_DISABLED"))
+
+func lockColumn(claim, column string) string {
+	return "  (SELECT MAX(I.DATA_VALUE) FROM IDN_IDENTITY_USER_DATA I WHERE I.TENANT_ID = U.UM_TENANT_ID AND LOWER(I.USER_NAME) = " +
+		"LOWER(U.UM_USER_NAME) AND I.DATA_KEY = 'http://wso2.org/claims/identity/" + claim + "') AS " + column + ","
+}
+
 // ReadUsers converts the users in t and passes them to emit. It merges consecutive rows of a user, which hold
 // one role each.
 func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 	if t.Err = t.RequireColumns("UM_USER_NAME", "UM_USER_PASSWORD", "UM_SALT_VALUE"); t.Err != nil {
+		return
+	}
+	if !t.HasColumn("ACCOUNT_LOCKED") && !t.HasColumn("ACCOUNT_DISABLED") {
+		t.Err = errNoLocks
 		return
 	}
 

@@ -3,6 +3,7 @@ package wso2
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -135,7 +136,8 @@ func TestRowsOfOneUserAreMerged(t *testing.T) {
 
 func TestAUserGetsNoRoleOfALookalike(t *testing.T) {
 	t.Parallel()
-	text := "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,UM_ROLE_NAME\nceo ," + wso2Digest + ",other,\nceo," + wso2Digest + "," + wso2Salt + ",finance\n"
+	text := "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,UM_ROLE_NAME,ACCOUNT_LOCKED\n" +
+		"ceo ," + wso2Digest + ",other,,\nceo," + wso2Digest + "," + wso2Salt + ",finance,\n"
 	rows, err := readImportRows(t, text, (&Converter{Hash: "sha256"}).ReadUsers)
 	require.NoError(t, err)
 	require.Len(t, rows, 2)
@@ -145,7 +147,7 @@ func TestAUserGetsNoRoleOfALookalike(t *testing.T) {
 // TestQuoteInTabSeparatedRowIsLiteral checks that a quote in one user's name does not affect other rows.
 func TestQuoteInTabSeparatedRowIsLiteral(t *testing.T) {
 	t.Parallel()
-	rows, err := readImportRows(t, "UM_USER_NAME\tUM_USER_PASSWORD\tUM_SALT_VALUE\tGIVEN_NAME\nann\tx\ty\t\"Ann\r\n\nbob\tx\ty\t\"Bob\" B\ntorn\nkim\tx\ty\tKim\"", new(Converter).ReadUsers)
+	rows, err := readImportRows(t, "UM_USER_NAME\tUM_USER_PASSWORD\tUM_SALT_VALUE\tACCOUNT_LOCKED\tGIVEN_NAME\nann\tx\ty\t\t\"Ann\r\n\nbob\tx\ty\t\t\"Bob\" B\ntorn\nkim\tx\ty\t\tKim\"", new(Converter).ReadUsers)
 	var got []string
 	for _, r := range rows {
 		got = append(got, fmt.Sprintf("%d %s %v %s", r.Line, r.Name, r.Body["given_name"], r.Result))
@@ -183,7 +185,7 @@ func TestMalformedTablesAreRefused(t *testing.T) {
 // secret.
 func FuzzImportWSO2(f *testing.F) {
 	f.Add("CONSUMER_KEY,CONSUMER_SECRET,GRANT_TYPES,CALLBACK_URL\nshop,\"{\"\"hash\"\":\"\"0a\"\"}\",password,regexp=(a|b)\n")
-	f.Add("UM_USER_NAME\tUM_USER_PASSWORD\tUM_SALT_VALUE\nann\t" + wso2Digest + "\t" + wso2Salt + "\n")
+	f.Add("UM_USER_NAME\tUM_USER_PASSWORD\tUM_SALT_VALUE\tACCOUNT_LOCKED\nann\t" + wso2Digest + "\t" + wso2Salt + "\t\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		w := &Converter{Hash: "sha256"}
 		for _, read := range []func(*importer.Table, func(*importer.Row)){w.ReadClients, w.ReadUsers} {
@@ -205,4 +207,17 @@ func FuzzImportWSO2(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestUsersWithoutTheirLocksAreRefused(t *testing.T) {
+	t.Parallel()
+	rows, err := readImportRows(t, "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE\nann,x,y\n", new(Converter).ReadUsers)
+	assert.Empty(t, rows)
+	require.Error(t, err)
+
+	guide, errGuide := os.ReadFile("../../../../../docs/guides/migrate/from-wso2.md")
+	require.NoError(t, errGuide)
+	lines := strings.Split(err.Error(), "\n")
+	require.Len(t, lines, 3)
+	assert.Contains(t, string(guide), lines[1]+"\n"+lines[2], "the guide's query has the lines that the error asks for")
 }
