@@ -393,7 +393,7 @@ func TestApplyNeedsYesToForgetADeletedKeyManager(t *testing.T) {
 		"spec: {type: oidc, issuer: 'https://idp.example', registration: false, endpoints: {jwks: 'https://idp.example/jwks'}}\n"
 	first := apply(manager)
 	require.Zero(t, first.code, first.err)
-	require.Zero(t, apply(role, "--prune").code)
+	require.Zero(t, apply(role, "--prune", "--yes").code)
 
 	back := apply(manager)
 	assert.Equal(t, 1, back.code)

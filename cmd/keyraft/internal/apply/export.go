@@ -14,8 +14,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"go.yaml.in/yaml/v4"
 )
 
 // ExportOptions selects what Export reads.
@@ -166,6 +164,7 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 	if err := from.nameLostBlocks(ctx, only); err != nil {
 		return fmt.Errorf("read the subscriptions of tenant %s: %w", formatValue(tenant), err)
 	}
+	e.keepCopiesOut(tenant, all)
 	return e.addKeepDocuments(ctx, tenant, all)
 }
 
@@ -350,7 +349,7 @@ func encodeDocuments(docs []Exported) ([]byte, error) {
 	texts := make([][]byte, len(docs))
 	for i, doc := range docs {
 		var err error
-		if texts[i], err = yaml.Dump(doc, yaml.WithIndent(2), yaml.WithLineWidth(-1)); err != nil {
+		if texts[i], err = encodeDocument(doc); err != nil {
 			return nil, fmt.Errorf("encode the %s %s: %w", doc.Kind, cmp.Or(doc.Name, doc.Tenant), err)
 		}
 	}

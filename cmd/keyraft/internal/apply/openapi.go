@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // A file names an API's OpenAPI document by its path, and the server shows a digest. Plans compare digests, and only a request
@@ -62,7 +63,7 @@ func (f *Folder) readOpenAPIDocuments() {
 		info, _ := os.Stat(file) // nil for standard input
 		if !slices.ContainsFunc(named, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
 			f.problems.add(file, "this is an OpenAPI document; run 'keyraft api import %s', or apply a file beside it that has "+
-				"'kind: API', a name and 'spec: {openapi: %s}'", file, filepath.Base(file))
+				"'kind: API', a name and 'spec: {openapi: %s}'", wording.ShellWord(file), filepath.Base(file))
 		}
 	}
 }

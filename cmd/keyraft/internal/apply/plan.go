@@ -59,6 +59,7 @@ type Step struct {
 	differs bool     // the object does not match its file after the step, and a note says why
 
 	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
+	isCopy        bool // it gives a new version a subscription that the files describe only for its predecessor
 
 	result *stored // the object once the step has written it
 
@@ -119,7 +120,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 	}
 	stages := []func(context.Context, *Folder) error{
 		p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
-		p.checkSteps, p.noteUncopiedSubscriptions,
+		p.checkSteps, p.planCopiedSubscriptions,
 	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
@@ -431,6 +432,16 @@ func (p *Plan) MayEndAccess() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool {
 		return s.IsChange() && (s.Action != Create || s.kind.name == kindAPI)
 	})
+}
+
+// CountDeletions returns the number of objects that the plan deletes.
+func (p *Plan) CountDeletions() (n int) {
+	for _, s := range p.Steps {
+		if s.Action == Delete {
+			n++
+		}
+	}
+	return n
 }
 
 // PassesOverBin reports whether Rehearse has found that the plan creates anew what the bin has, and so forgets what that has revoked.

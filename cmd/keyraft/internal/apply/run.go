@@ -208,7 +208,7 @@ func (p *Plan) saveRecord(ctx context.Context, s *Step, current *stored, sent ob
 	_, setsGlobal := sent["global"]
 	mayLapse := setsOwner || setsGlobal // these decide who may delete the object
 	switch {
-	case p.Owner == "", current.isRequest, p.owns(s) && s.record.canStandFor(next) && !mayLapse:
+	case p.Owner == "", s.isCopy, current.isRequest, p.owns(s) && s.record.canStandFor(next) && !mayLapse:
 		return nil
 	case s.record != nil:
 		r = Request{Method: http.MethodPatch, Path: ownershipPath(s.identify()), Body: next, IfMatch: s.record.etag()}

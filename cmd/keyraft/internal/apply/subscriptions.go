@@ -229,6 +229,11 @@ func (p *Plan) adoptCopiedSubscription(ctx context.Context, s *Step) error {
 	if api == nil || !api.IsChange() || api.doc.spec["succeeds"] == nil {
 		return nil
 	}
+	if s.isCopy {
+		if err := p.fitCopy(ctx, s); err != nil {
+			return err
+		}
+	}
 
 	copied, err := p.cluster.read(ctx, s.target)
 	if err != nil || copied == nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 // checkAPIOfScope refuses a scope whose file names an API that it has left, or would leave in this run. The server gives the scopes of
@@ -45,46 +44,8 @@ func (p *Plan) findAPIWithScope(scope *Step) *Step {
 		if s.kind.name != kindAPI || s.doc == nil || s.tenant != scope.tenant {
 			continue
 		}
-		for _, r := range s.kind.references {
-			if r.kind == kindScope && slices.Contains(collectTexts(s.finalMembers(), strings.Split(r.path, ".")), scope.name) {
-				return s
-			}
-		}
-	}
-	return nil
-}
-
-// noteUncopiedSubscriptions names the subscriptions that a new version does not get, because this run creates them after it. Creating
-// them first would bring back the copies that somebody has deleted in the cluster from which the files were exported.
-func (p *Plan) noteUncopiedSubscriptions(ctx context.Context, _ *Folder) error {
-	for _, api := range p.Steps {
-		if !api.becomesNewVersion() {
-			continue
-		}
-		if !p.newTenants[api.tenant] {
-			isAdmin, err := p.cluster.isAdmin(ctx, api.tenant)
-			if err != nil {
-				return err
-			}
-			if !isAdmin { // hers gets its copies later, when it is confirmed
-				continue
-			}
-		}
-
-		for _, s := range p.Steps {
-			if s.kind.name != kindSubscription || s.Action != Create || s.tenant != api.tenant ||
-				textOf(s.doc.spec, "api") != textOf(api.doc.spec, "succeeds") {
-				continue
-			}
-			copied := target{s.kind, s.tenant, nameSubscription(mergePatch(s.doc.spec, object{"api": api.name}))}
-			if p.described[copied.identify()] != nil {
-				continue
-			}
-			what := describeSubscription(s.name)
-			if s.doc.spec["state"] == "blocked" {
-				what = "the block on " + what
-			}
-			api.addNote("it gets no copy of %s, which does not exist yet; if it needs one, add a Subscription with 'api: %s'", what, api.name)
+		if slices.Contains(listScopesOfAPI(s.finalMembers()), scope.name) {
+			return s
 		}
 	}
 	return nil

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -105,19 +107,60 @@ func TestADeveloperRetiresAVersionFromHerFiles(t *testing.T) {
 	ann.apply(2, scopeOf("st1")).says(`there is no API "st1"`, "write 'api: st2'")
 }
 
-func TestThePlanNamesTheSubscriptionsThatANewVersionDoesNotGet(t *testing.T) {
+func TestANewVersionGetsTheSameCopiesInOneRunAsInTwo(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)
 	root.shortenOpenAPI(t)
-	files := joinDocuments("{kind: API, name: z1, spec: {deprecated: true}}", "{kind: API, name: a2, spec: {succeeds: z1}}",
+	first := joinDocuments("{kind: API, name: z1, spec: {deprecated: true}}",
 		"{kind: Application, name: Shop}", "{kind: Subscription, spec: {api: z1, application: Shop}}",
 		"{kind: Application, name: Thief}", "{kind: Subscription, spec: {api: z1, application: Thief, state: blocked}}",
-		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: z1, application: Till}}",
-		"{kind: Subscription, spec: {api: a2, application: Till}}")
+		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: z1, application: Till}}")
+	files := joinDocuments(first, "{kind: API, name: a2, spec: {succeeds: z1}}", "{kind: Subscription, spec: {api: a2, application: Till}}")
 
-	got := root.apply(0, files).says(`no copy of the subscription of application "Shop"`, "add a Subscription with 'api: a2'",
-		`no copy of the block on the subscription of application "Thief"`)
-	assert.NotContains(t, got.text, `no copy of the subscription of application "Till"`)
-	assert.NotContains(t, root.line(0, "subscription list --api a2").out, "Shop")
-	assert.NotContains(t, root.apply(0, files).text, "no copy")
+	root.apply(0, files).says("a new version gets it as a copy")
+	root.apply(0, files).says("the cluster matches the files")
+	inOneRun := root.listStates("a2")
+	assert.Equal(t, map[string]string{"Shop": "active", "Thief": "blocked", "Till": "active"}, inOneRun)
+
+	split := root.inTenant(t, "split")
+	split.apply(0, strings.ReplaceAll(first, "deprecated: true", ""))
+	split.apply(0, files, "--yes")
+	assert.Equal(t, inOneRun, split.listStates("a2"))
+
+	t.Log("an export does not bring back a copy that was deleted")
+	split.line(0, "subscription delete a2 --application Shop --yes")
+	export := split.line(0, "export --kind API,Application,Subscription").out
+	rebuilt := root.inTenant(t, "rebuilt")
+	rebuilt.apply(0, strings.ReplaceAll(export, "tenant: split", "tenant: rebuilt"), "--yes")
+	assert.Equal(t, map[string]string{"Thief": "blocked", "Till": "active"}, rebuilt.listStates("a2"))
+}
+
+// listStates returns the states of an API's subscriptions, by application.
+func (e *applyEnv) listStates(api string) map[string]string {
+	var page struct {
+		Items []struct {
+			Name  string `json:"application_name"`
+			State string
+		}
+	}
+	require.NoError(e.t, json.Unmarshal([]byte(e.line(0, "subscription list --output json --api "+api).out), &page))
+	states := map[string]string{}
+	for _, s := range page.Items {
+		states[s.Name] = s.State
+	}
+	return states
+}
+
+func TestAScriptPrunesOnlyWithYes(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	const owner = "{kind: Owner, name: shared}"
+	root.apply(0, joinDocuments(owner, "{kind: Role, name: first}"))
+	second := joinDocuments(owner, "{kind: Role, name: second}")
+
+	assert.Empty(t, root.apply(1, second, "--prune").says("deletes 1", "--yes").writes)
+	root.line(0, "role get first")
+	root.apply(0, second, "--prune", "--yes")
+	root.line(1, "role get first")
 }

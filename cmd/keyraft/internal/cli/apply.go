@@ -36,7 +36,8 @@ func newApplyCommand(c console, dial dialer) *cobra.Command {
 the changes in a dry run on the server, shows them, and then makes them.
 A document means the whole object: what it leaves out goes back to its default, except
 secrets, a disabling, a block, a stop, and what discovery or a check has filled in.
-The plan lists who loses or gains an API, and a script needs --yes if somebody loses.
+The plan lists who loses or gains an API, and a script needs --yes if somebody loses, or if
+--prune deletes something.
 'keyraft export' writes such files from a cluster.
 
 Kinds: ` + strings.Join(apply.Kinds(), ", ") + `.
@@ -173,6 +174,9 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	total, out := plan.CountChanges(), a.out
 	if plan.PassesOverBin() && a.lacksYes() {
 		return errors.New("the plan forgets what a record in the bin holds, so nothing was done; undelete that, or add --yes")
+	}
+	if n := plan.CountDeletions(); n > 0 && a.lacksYes() {
+		return fmt.Errorf("the plan deletes %d of the cluster's objects, so nothing was done; if that is meant, add --yes", n)
 	}
 	if plan.OpensSignUp() && a.lacksYes() {
 		return errSignUpNeedsYes

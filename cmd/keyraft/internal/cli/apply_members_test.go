@@ -101,7 +101,7 @@ func checkApplyCircles(e *applyEnv) {
 	files := joinDocuments(ownerA, client("a", "b"), client("b", "a"), realm(first, second), realm(second, first))
 	e.apply(0, files).says("Plan: 4 to create, 2 to update")
 	e.apply(0, files).says("No changes").wroteNothing()
-	e.apply(0, ownerA, "--prune").says("Applied 4 of 4")
+	e.apply(0, ownerA, "--prune", "--yes").says("Applied 4 of 4")
 
 	// Only one of the two is new.
 	e.apply(0, "{kind: Client, name: b, spec: {jwks: "+key+"}}")

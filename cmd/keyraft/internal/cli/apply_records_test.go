@@ -100,7 +100,7 @@ func TestPruneFindsObjectsWhoseNamesHaveChanged(t *testing.T) {
 			e.apply(0, kept, "--prune", "--yes").says("done: delete the subscription")
 			e.line(0, "subscription list").says("no such subscriptions")
 
-			e.apply(0, joinDocuments(ownerA, api), "--prune").says("done: delete application")
+			e.apply(0, joinDocuments(ownerA, api), "--prune", "--yes").says("done: delete application")
 			e.Expect(404, "GET", path, nil)
 		})
 

@@ -151,7 +151,7 @@ func checkApplyOwners(e *applyEnv) {
 
 	e.apply(0, ownerA).says("--prune would remove it").wroteNothing()
 	e.apply(3, ownerA, "--prune", "--dry-run").says(`Delete role "a"`).wroteNothing()
-	e.apply(0, ownerA, "--prune")
+	e.apply(0, ownerA, "--prune", "--yes")
 	for name, status := range map[string]int{"a": 404, "b": 200, "shared": 200, "manual": 200} {
 		e.Expect(status, "GET", "roles/"+name, nil)
 	}
@@ -176,7 +176,7 @@ func checkApplyPrune(e *applyEnv) {
 
 	e.Expect(204, "DELETE", "roles/gone", nil)
 	e.Expect(200, "PATCH", recordPath("Role/again"), `{"object_created_at":1}`) // as if the role had been deleted and created again
-	e.apply(0, ownerA, "--prune").says("somebody else has created it again", "never deletes a tenant",
+	e.apply(0, ownerA, "--prune", "--yes").says("somebody else has created it again", "never deletes a tenant",
 		`done: delete application "App"`, "Applied 7 of 7")
 	for path, status := range map[string]int{
 		"roles/admin": 200, "roles/again": 200, "roles/adopted": 404, "roles/r": 404, "scopes/b": 404, "tenants/for-prune": 200,
@@ -222,7 +222,7 @@ func checkApplyBuiltInRoles(e *applyEnv) {
 	e.apply(0, joinDocuments(ownerA, "{kind: Role, name: developer, spec: {description: Builds}}",
 		"{kind: Group, name: makers, spec: {roles: [api-developer]}}"))
 	e.run(0, "export", "--kind", "Role").says("description: Builds")
-	e.apply(0, ownerA, "--prune").says(`Release role "developer"`)
+	e.apply(0, ownerA, "--prune", "--yes").says(`Release role "developer"`)
 }
 
 func checkApplyRotation(e *applyEnv) {
@@ -348,10 +348,10 @@ func checkApplyConflicts(e *applyEnv) {
 	e.apply(1, roles("two", "two")).says(conflict)
 	expectDescription("after the last read")
 	meanwhile("DELETE"+at+"roles/b", "PATCH", "roles/b", `{"description":"before the deletion"}`)
-	e.apply(1, ownerA, "--prune").says(conflict)
+	e.apply(1, ownerA, "--prune", "--yes").says(conflict)
 	expectDescription("before the deletion")
 	meanwhile("GET"+at+"ownerships/~", "PATCH", recordPath("Role/b"), `{"owner":"team-b"}`)
-	e.apply(1, ownerA, "--prune").says(conflict)
+	e.apply(1, ownerA, "--prune", "--yes").says(conflict)
 	expectDescription("before the deletion")
 
 	meanwhile("PUT"+at+"registration-policy", "PUT", "registration-policy", `{"max_clients":9}`)
@@ -372,8 +372,8 @@ func checkApplyHalfway(e *applyEnv) {
 		e.apply(0, files)
 		e.apply(0, files).wroteNothing()
 		e.interfere(c.prune, func() bool { return true })
-		e.apply(1, ownerA, "--prune").says(c.says, `not done: delete role "r"`)
-		e.apply(0, ownerA, "--prune")
+		e.apply(1, ownerA, "--prune", "--yes").says(c.says, `not done: delete role "r"`)
+		e.apply(0, ownerA, "--prune", "--yes")
 		e.Expect(404, "GET", "roles/r", nil)
 		e.apply(0, ownerA, "--prune").wroteNothing()
 	}
@@ -403,7 +403,7 @@ func checkApplyPermissions(e *applyEnv) {
 	require.Len(e.t, records.Items, 1)
 	assert.Equal(e.t, "API/orders", records.Items[0].Name)
 	e.As("Bearer "+token).Expect(404, "GET", recordPath("Tenant/for-permissions"), nil)
-	publisher.apply(0, ownerB, "--prune").says(`done: delete API "orders"`)
+	publisher.apply(0, ownerB, "--prune", "--yes").says(`done: delete API "orders"`)
 }
 
 func checkApplyAgents(e *applyEnv) {
@@ -420,6 +420,6 @@ func checkApplyAgents(e *applyEnv) {
 	assert.Equal(e.t, "stopped", got.Field("status"), "after an update of a stopped agent: %s", got.Body)
 	assert.Equal(e.t, "Writes", got.Field("purpose"), "after an update of a stopped agent")
 	e.run(0, "export").says("agents that are stopped")
-	e.apply(0, ownerA, "--prune")
+	e.apply(0, ownerA, "--prune", "--yes")
 	e.Expect(404, "GET", "agents/bot", nil)
 }

@@ -243,6 +243,6 @@ func TestPlansShareTheChecksOfRules(t *testing.T) {
 		e.apply(2, "{kind: API, name: other, spec: "+spec+"}", "--dry-run").says(want)
 	}
 	e.Expect(204, "DELETE", "apis/outside", nil)
-	e.apply(0, ownerA, "--prune")
+	e.apply(0, ownerA, "--prune", "--yes")
 	e.Expect(404, "GET", "scopes/pay", nil)
 }
