@@ -59,7 +59,7 @@ func (j *KeyJob) placeKey(tenant, alg, chosen string, newest *state.SigningKey) 
 		return newest.GetSigner(), nil
 	}
 	s := j.cfg.Signers[cmp.Or(chosen, j.cfg.DefaultSigner)]
-	if s == nil {
+	if s == nil || chosen == "" && state.IsPostQuantum(alg) { // no signer has ML-DSA, and a tenant gets it only by choice
 		return "", nil
 	}
 	switch info := s.Describe(); {
@@ -72,7 +72,9 @@ func (j *KeyJob) placeKey(tenant, alg, chosen string, newest *state.SigningKey) 
 	if chosen != "" {
 		return "", errSignerUnusable(chosen)
 	}
-	return "", nil // the default signer is not for this tenant or algorithm
+	// As with a signer that is down, the keys of other tenants and algorithms go on.
+	return "", oauth.TemporarilyUnavailable.Withf("the default signer %s is not for this tenant, or lacks %s; change its entry in "+
+		"keys.signers, or rotate this algorithm with another signer, such as builtin", j.cfg.DefaultSigner, alg)
 }
 
 // generateAt generates a signing key in the device of the signer `at`, or in the node if that is "".

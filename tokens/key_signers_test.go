@@ -118,3 +118,19 @@ func TestAnAlgorithmThatComesBackKeepsItsSigner(t *testing.T) {
 	k.pass(t, time.Minute)
 	assert.Empty(t, k.keyIDs("EdDSA", "expired"))
 }
+
+func TestTheDefaultSignerNeverFallsBackToASoftwareKey(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	set := signers.Set{"hsm": startSigner(t, d.Program, "hsm="+d.URI+"&tenant=other")}
+	k := newTokenEnv(t, tokens.KeyJobConfig{Signers: set, DefaultSigner: "hsm"})
+	k.keys.Signers = set
+
+	assert.ErrorContains(t, k.job.Run(t.Context()), "is not for this tenant")
+	assert.Empty(t, k.keyIDs("ES256", "active"))
+
+	_, err := k.job.RotateKeyTo(t.Context(), "default", "ES256", signers.BuiltIn, false)
+	require.NoError(t, err)
+	assert.NotEmpty(t, k.keyIDs("ES256", "active"), "a key outside the device needs to be asked for")
+}
