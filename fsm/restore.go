@@ -191,6 +191,7 @@ func (r *restore) run() (err error) {
 	r.SetLevel(uint32(r.running.Counters().Level))
 
 	r.copyTables()
+	r.pauseForeignWebhooks()
 	if err := r.keepCluster(); err != nil {
 		return err
 	}
