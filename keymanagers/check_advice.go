@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // patch is a merge patch of a key manager (RFC 7396).
@@ -26,16 +26,6 @@ const (
 	tokenFlag       = `--access-token-file "$ACCESS_TOKEN_FILE"`
 )
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// quoteWord returns text as one word of a POSIX shell. Much of it comes from the other server, so nothing in it may be expanded.
-func quoteWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
-
 // command returns a command line for the caller's tenant. It quotes the words, but not the flags.
 func (l *life) command(flags string, words ...string) string {
 	line := "keyraft"
@@ -43,7 +33,7 @@ func (l *life) command(flags string, words ...string) string {
 		words = append(words, "--tenant", l.in.Tenant)
 	}
 	for _, word := range words {
-		line += " " + quoteWord(word)
+		line += " " + wording.ShellWord(word)
 	}
 	return strings.TrimSpace(line + " " + flags)
 }
@@ -67,7 +57,7 @@ func (l *life) checkAgain(flags string) string {
 
 	all := []string{flags}
 	if l.in.ClientID != "" && !l.isForUsers && flags != clientFlags {
-		all = slices.Insert(all, 0, "--client-id", quoteWord(l.in.ClientID), `--secret-file "$SECRET_FILE"`)
+		all = slices.Insert(all, 0, "--client-id", wording.ShellWord(l.in.ClientID), `--secret-file "$SECRET_FILE"`)
 	}
 	switch {
 	case strings.Contains(flags, "--sign-in"), strings.Contains(flags, tokenFlag):
@@ -89,7 +79,7 @@ func (l *life) fileFlags() string {
 		flags += ` --refresh-token-file "$REFRESH_TOKEN_FILE"`
 	}
 	if id := l.userClientID(); id != "" {
-		flags += " --user-client-id " + quoteWord(id)
+		flags += " --user-client-id " + wording.ShellWord(id)
 	}
 	return flags
 }
@@ -118,9 +108,9 @@ func (l *life) userFlags() string {
 	case id == "":
 		return "--sign-in " + userClientFlag + secretFlag + redirectFlag
 	case l.ticket != nil && l.ticket.client.Secret == "":
-		return "--sign-in --user-client-id " + quoteWord(id) + redirectFlag
+		return "--sign-in --user-client-id " + wording.ShellWord(id) + redirectFlag
 	}
-	return "--sign-in --user-client-id " + quoteWord(id) + secretFlag + redirectFlag
+	return "--sign-in --user-client-id " + wording.ShellWord(id) + secretFlag + redirectFlag
 }
 
 // checkWithUser returns the command for this check with a user's fresh tokens.
@@ -139,7 +129,7 @@ func (l *life) updateCommand(change patch, flags string) string {
 
 		value := toJSON(change[field])
 		needsJSON := func(item string) bool {
-			return !plainWord.MatchString(item) || strings.Contains(item, ",") || item == "null"
+			return !wording.IsShellWord(item) || strings.Contains(item, ",") || item == "null"
 		}
 		if list, ok := change[field].([]string); ok && len(list) > 0 && !slices.ContainsFunc(list, needsJSON) {
 			value = strings.Join(list, ",")

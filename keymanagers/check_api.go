@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // TrialCall is a call to a made-up API that needs no subscription.
@@ -292,7 +293,7 @@ func (l *life) adviseOnCall(refusal Verdict) (fix, command string) {
 		}
 		if len(own) > 0 && len(l.apis) == 0 {
 			return "let the server put this audience into its tokens, or give your API the one that they have",
-				l.checkAgain("--audience " + quoteWord(toPrintable(own[0])))
+				l.checkAgain("--audience " + wording.ShellWord(toPrintable(own[0])))
 		}
 		if len(own) == 0 {
 			return "let the server put the API's audience into its tokens; until then, only an API without one takes them", ""

@@ -185,11 +185,11 @@ var plainWord = regexp.MustCompile(`^\w[\w.@:/-]*$`)
 func (k binKind) commandLine(cmd *cobra.Command, verb, id string) string {
 	name := typedArg(cmd, 0)
 	if !plainWord.MatchString(name) || verb == "undelete" {
-		name = oneLine(id)
+		name = shellWord(id)
 	}
 	line := "keyraft " + string(k) + " " + verb + " " + name
 	if cmd.Flags().Changed("tenant") {
-		line += " --tenant " + oneLine(cmd.Flag("tenant").Value.String())
+		line += " --tenant " + shellWord(cmd.Flag("tenant").Value.String())
 	}
 	return line
 }

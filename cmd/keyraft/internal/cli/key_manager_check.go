@@ -176,7 +176,7 @@ func offerCheck(c console, cmd *cobra.Command, api *api, name string, isWanted b
 		return runCheck(c, cmd, api, name, nil, false)
 	}
 	if !api.out.json {
-		cmd.PrintErrf("test it with 'keyraft key-manager check %s'\n", oneLine(name))
+		cmd.PrintErrf("test it with 'keyraft key-manager check %s'\n", shellWord(name))
 	}
 	return nil
 }

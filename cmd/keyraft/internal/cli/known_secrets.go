@@ -26,10 +26,10 @@ func asApplication(a *api, answer json.RawMessage) error {
 	}
 	lines := []string{"", oneLine("Former members of the team could know its secrets: " + strings.Join(names, ", ") + ". Replace them:")}
 	for _, k := range app.Known.Keys {
-		lines = append(lines, fmt.Sprintf("  keyraft application key rotate-secret %s %s --keep 0", oneLine(app.ID), oneLine(k.ID)))
+		lines = append(lines, fmt.Sprintf("  keyraft application key rotate-secret %s %s --keep 0", shellWord(app.ID), shellWord(k.ID)))
 	}
 	for _, k := range app.Known.APIKeys {
-		lines = append(lines, fmt.Sprintf("  keyraft api-key regenerate %s %s", oneLine(app.ID), oneLine(k.ID)))
+		lines = append(lines, fmt.Sprintf("  keyraft api-key regenerate %s %s", shellWord(app.ID), shellWord(k.ID)))
 	}
 	return cmp.Or(a.printResult(answer, ""), a.out.write(strings.Join(lines, "\n")+"\n"))
 }

@@ -259,7 +259,9 @@ func (a *api) requestLogin(ctx context.Context, form url.Values) (*savedLogin, e
 }
 
 func (a *api) revokeLogin(ctx context.Context, login *savedLogin) error {
-	_, err := a.callAsCLIClient(ctx, "/oauth2/revoke", url.Values{"token": {cmp.Or(login.Refresh, login.Access)}})
+	issuer := *a
+	issuer.nodes = login.keepOwn(a.nodes)
+	_, err := issuer.callAsCLIClient(ctx, "/oauth2/revoke", url.Values{"token": {cmp.Or(login.Refresh, login.Access)}})
 	if codeOf(err) == string(oauth.InvalidClient) { // its tokens have ended with the client
 		return nil
 	}

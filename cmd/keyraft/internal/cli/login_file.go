@@ -32,6 +32,11 @@ type savedLogin struct {
 
 func (l *savedLogin) isDue() bool { return time.Now().Unix() >= l.RefreshAt }
 
+// keepOwn returns those of the nodes that the login was made for. Any other may belong to somebody else, and must not get its tokens.
+func (l *savedLogin) keepOwn(nodes []string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !slices.Contains(l.Nodes, node) })
+}
+
 type savedLogins []*savedLogin
 
 // find returns the login for a tenant at any of the nodes, or nil.
@@ -40,7 +45,7 @@ func (all savedLogins) find(nodes []string, prefix string) *savedLogin {
 		if login == nil || login.Prefix != prefix {
 			continue
 		}
-		if slices.ContainsFunc(nodes, func(node string) bool { return slices.Contains(login.Nodes, node) }) {
+		if len(login.keepOwn(nodes)) > 0 {
 			return login
 		}
 	}
@@ -163,6 +168,12 @@ func (a *api) useSavedLogin() error {
 	if saved == nil {
 		return nil
 	}
+
+	own := saved.keepOwn(a.nodes)
+	if len(own) < len(a.nodes) {
+		a.io.warn(oneLine("Your login is only for " + strings.Join(own, ", ") + "; to use the other addresses too, run 'keyraft login' with all."))
+	}
+	a.nodes = own
 
 	issuer := *a
 	issuer.prefix = saved.Prefix

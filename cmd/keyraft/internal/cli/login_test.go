@@ -2,6 +2,7 @@ package cli
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
@@ -176,4 +177,23 @@ func TestAnOldLoginIsRenewedWithTheSecondFactor(t *testing.T) {
 	require.Zero(t, w.logIn("allow").code)
 	created := w.keyraft("client", "create", "--id", "shop")
 	assert.Zero(t, created.code, created.err)
+}
+
+func TestALoginGoesOnlyToItsOwnCluster(t *testing.T) {
+	t.Parallel()
+	w := newWorkstation(t, "api-developer")
+	require.Zero(t, w.logIn("allow").code)
+	var requests atomic.Int64
+	other := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/readyz" {
+			requests.Add(1)
+		}
+	}))
+	defer other.Close()
+
+	list := w.keyraft("api", "list", "--addr", other.URL+","+w.node.URL)
+	assert.Zero(t, list.code, list.err)
+	assert.Contains(t, list.err, "Your login is only for "+w.node.URL)
+	assert.Zero(t, w.keyraft("logout", "--addr", other.URL+","+w.node.URL).code)
+	assert.Zero(t, requests.Load())
 }

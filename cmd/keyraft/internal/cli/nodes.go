@@ -35,8 +35,11 @@ func readNodes(cmd *cobra.Command, c console) (nodes []string, err error) {
 
 // currentNode returns the URL of the node that gets the next request.
 func (a *api) currentNode() string {
-	if len(a.nodes) > 1 && a.io.Node.Load() != nil {
-		return *a.io.Node.Load()
+	if len(a.nodes) == 1 {
+		return a.nodes[0]
+	}
+	if chosen := a.io.Node.Load(); chosen != nil && slices.Contains(a.nodes, *chosen) { // a login may have fewer nodes
+		return *chosen
 	}
 	return a.nodes[0]
 }

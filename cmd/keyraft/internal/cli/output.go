@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -315,6 +316,9 @@ func steersTerminal(r rune) bool {
 	bidiIsolate := r >= 0x2066 && r <= 0x2069
 	return unicode.IsControl(r) || bidiEmbedding || bidiIsolate
 }
+
+// shellWord makes text safe to print as one word of a command.
+func shellWord(text string) string { return wording.ShellWord(oneLine(text)) }
 
 // oneLine makes text safe to print on one line by replacing line breaks and other control characters.
 func oneLine(text string) string {
