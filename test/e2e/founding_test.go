@@ -24,7 +24,8 @@ func startWithBootstrapLeftOn(t *testing.T) (w *testEnv, nodes []*node, keyFile 
 		return append([]string{"--seal-key-file", keyFile, "--cluster-addr", findLastingAddr(t), "--shutdown-delay", "0s"}, more...)
 	}
 
-	n1 := w.bootstrapNode("n1", own("--bootstrap", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token"))...)
+	tokenFile := filepath.Join(w.dir, "admin.token")
+	n1 := w.bootstrapNode("n1", own("--bootstrap", "--issuer", "https://keyraft.test", "--admin-token-file", tokenFile)...)
 	return w, []*node{n1, w.prepareJoin(n1, "n2", "voter", own()...).run(), w.prepareJoin(n1, "n3", "voter", own()...).run()}, keyFile
 }
 

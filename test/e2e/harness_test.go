@@ -219,7 +219,8 @@ func (w *testEnv) bootstrapNode(name string, flags ...string) *node {
 	w.t.Helper()
 	first := []string{"--bootstrap"}
 	if !w.dev {
-		first = append(first, "--seal-key-in-data-dir", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token"))
+		first = append(first, "--seal-key-in-data-dir", "--issuer", "https://keyraft.test",
+			"--admin-token-file", filepath.Join(w.dir, "admin.token"))
 	}
 	n := w.newNode(name, first, flags...).run()
 	w.loadCredentials(n)
