@@ -136,6 +136,7 @@ const (
 	KindReplayWebhook            Kind = 135
 	KindRecordWebhookProgress    Kind = 136
 	KindContinueAPIChange        Kind = 137
+	KindReleaseHolders           Kind = 160
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -270,6 +271,7 @@ func (*DeleteWebhook) Kind() Kind            { return KindDeleteWebhook }
 func (*ReplayWebhook) Kind() Kind            { return KindReplayWebhook }
 func (*RecordWebhookProgress) Kind() Kind    { return KindRecordWebhookProgress }
 func (*ContinueAPIChange) Kind() Kind        { return KindContinueAPIChange }
+func (*ReleaseHolders) Kind() Kind           { return KindReleaseHolders }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -538,6 +540,8 @@ func newPayload(k Kind) Command {
 		return &RecordWebhookProgress{}
 	case KindContinueAPIChange:
 		return &ContinueAPIChange{}
+	case KindReleaseHolders:
+		return &ReleaseHolders{}
 	}
 	return nil
 }

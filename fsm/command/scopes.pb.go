@@ -148,6 +148,67 @@ func (x *DeleteRole) GetForce() bool {
 	return false
 }
 
+// ReleaseHolders takes a deleted role or group from the next batch of those who still have it. It is a Conflict if that exists.
+type ReleaseHolders struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	IsGroup       bool                   `protobuf:"varint,3,opt,name=is_group,json=isGroup,proto3" json:"is_group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseHolders) Reset() {
+	*x = ReleaseHolders{}
+	mi := &file_fsm_command_scopes_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseHolders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseHolders) ProtoMessage() {}
+
+func (x *ReleaseHolders) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_scopes_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseHolders.ProtoReflect.Descriptor instead.
+func (*ReleaseHolders) Descriptor() ([]byte, []int) {
+	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReleaseHolders) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ReleaseHolders) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReleaseHolders) GetIsGroup() bool {
+	if x != nil {
+		return x.IsGroup
+	}
+	return false
+}
+
 // PutGroup creates a group if expect is 0. Otherwise it replaces the record, which must have the generation expect.
 type PutGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -159,7 +220,7 @@ type PutGroup struct {
 
 func (x *PutGroup) Reset() {
 	*x = PutGroup{}
-	mi := &file_fsm_command_scopes_proto_msgTypes[2]
+	mi := &file_fsm_command_scopes_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +232,7 @@ func (x *PutGroup) String() string {
 func (*PutGroup) ProtoMessage() {}
 
 func (x *PutGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_scopes_proto_msgTypes[2]
+	mi := &file_fsm_command_scopes_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +245,7 @@ func (x *PutGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGroup.ProtoReflect.Descriptor instead.
 func (*PutGroup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{2}
+	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PutGroup) GetGroup() *state.Group {
@@ -213,7 +274,7 @@ type DeleteGroup struct {
 
 func (x *DeleteGroup) Reset() {
 	*x = DeleteGroup{}
-	mi := &file_fsm_command_scopes_proto_msgTypes[3]
+	mi := &file_fsm_command_scopes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +286,7 @@ func (x *DeleteGroup) String() string {
 func (*DeleteGroup) ProtoMessage() {}
 
 func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_scopes_proto_msgTypes[3]
+	mi := &file_fsm_command_scopes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +299,7 @@ func (x *DeleteGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroup.ProtoReflect.Descriptor instead.
 func (*DeleteGroup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{3}
+	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeleteGroup) GetTenant() string {
@@ -274,7 +335,7 @@ type PutScope struct {
 
 func (x *PutScope) Reset() {
 	*x = PutScope{}
-	mi := &file_fsm_command_scopes_proto_msgTypes[4]
+	mi := &file_fsm_command_scopes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -286,7 +347,7 @@ func (x *PutScope) String() string {
 func (*PutScope) ProtoMessage() {}
 
 func (x *PutScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_scopes_proto_msgTypes[4]
+	mi := &file_fsm_command_scopes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -299,7 +360,7 @@ func (x *PutScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutScope.ProtoReflect.Descriptor instead.
 func (*PutScope) Descriptor() ([]byte, []int) {
-	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{4}
+	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PutScope) GetScope() *state.Scope {
@@ -336,7 +397,7 @@ type DeleteScope struct {
 
 func (x *DeleteScope) Reset() {
 	*x = DeleteScope{}
-	mi := &file_fsm_command_scopes_proto_msgTypes[5]
+	mi := &file_fsm_command_scopes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -348,7 +409,7 @@ func (x *DeleteScope) String() string {
 func (*DeleteScope) ProtoMessage() {}
 
 func (x *DeleteScope) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_scopes_proto_msgTypes[5]
+	mi := &file_fsm_command_scopes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -361,7 +422,7 @@ func (x *DeleteScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteScope.ProtoReflect.Descriptor instead.
 func (*DeleteScope) Descriptor() ([]byte, []int) {
-	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{5}
+	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DeleteScope) GetTenant() string {
@@ -398,7 +459,11 @@ const file_fsm_command_scopes_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force:\r\x88\xb5\x18.\x92\xb5\x18\x01\r\xa0\xb5\x18\x01\"`\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force:\r\x88\xb5\x18.\x92\xb5\x18\x01\r\xa0\xb5\x18\x01\"o\n" +
+	"\x0eReleaseHolders\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\bis_group\x18\x03 \x01(\bR\aisGroup:\x16\x88\xb5\x18\xa0\x01\x92\xb5\x18\x01\r\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb0\xb5\x18\x01\"`\n" +
 	"\bPutGroup\x12-\n" +
 	"\x05group\x18\x01 \x01(\v2\x17.keyraft.state.v1.GroupR\x05group\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18/\x92\xb5\x18\x01\r\x98\xb5\x18\x01\"`\n" +
@@ -427,22 +492,23 @@ func file_fsm_command_scopes_proto_rawDescGZIP() []byte {
 	return file_fsm_command_scopes_proto_rawDescData
 }
 
-var file_fsm_command_scopes_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_fsm_command_scopes_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_fsm_command_scopes_proto_goTypes = []any{
-	(*PutRole)(nil),     // 0: keyraft.command.v1.PutRole
-	(*DeleteRole)(nil),  // 1: keyraft.command.v1.DeleteRole
-	(*PutGroup)(nil),    // 2: keyraft.command.v1.PutGroup
-	(*DeleteGroup)(nil), // 3: keyraft.command.v1.DeleteGroup
-	(*PutScope)(nil),    // 4: keyraft.command.v1.PutScope
-	(*DeleteScope)(nil), // 5: keyraft.command.v1.DeleteScope
-	(*state.Role)(nil),  // 6: keyraft.state.v1.Role
-	(*state.Group)(nil), // 7: keyraft.state.v1.Group
-	(*state.Scope)(nil), // 8: keyraft.state.v1.Scope
+	(*PutRole)(nil),        // 0: keyraft.command.v1.PutRole
+	(*DeleteRole)(nil),     // 1: keyraft.command.v1.DeleteRole
+	(*ReleaseHolders)(nil), // 2: keyraft.command.v1.ReleaseHolders
+	(*PutGroup)(nil),       // 3: keyraft.command.v1.PutGroup
+	(*DeleteGroup)(nil),    // 4: keyraft.command.v1.DeleteGroup
+	(*PutScope)(nil),       // 5: keyraft.command.v1.PutScope
+	(*DeleteScope)(nil),    // 6: keyraft.command.v1.DeleteScope
+	(*state.Role)(nil),     // 7: keyraft.state.v1.Role
+	(*state.Group)(nil),    // 8: keyraft.state.v1.Group
+	(*state.Scope)(nil),    // 9: keyraft.state.v1.Scope
 }
 var file_fsm_command_scopes_proto_depIdxs = []int32{
-	6, // 0: keyraft.command.v1.PutRole.role:type_name -> keyraft.state.v1.Role
-	7, // 1: keyraft.command.v1.PutGroup.group:type_name -> keyraft.state.v1.Group
-	8, // 2: keyraft.command.v1.PutScope.scope:type_name -> keyraft.state.v1.Scope
+	7, // 0: keyraft.command.v1.PutRole.role:type_name -> keyraft.state.v1.Role
+	8, // 1: keyraft.command.v1.PutGroup.group:type_name -> keyraft.state.v1.Group
+	9, // 2: keyraft.command.v1.PutScope.scope:type_name -> keyraft.state.v1.Scope
 	3, // [3:3] is the sub-list for method output_type
 	3, // [3:3] is the sub-list for method input_type
 	3, // [3:3] is the sub-list for extension type_name
@@ -462,7 +528,7 @@ func file_fsm_command_scopes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_scopes_proto_rawDesc), len(file_fsm_command_scopes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -191,6 +191,7 @@ type RecheckProviderLogin struct {
 	RefreshToken  string                 `protobuf:"bytes,7,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`  // sealed; "": it stays
 	RefreshUntil  int64                  `protobuf:"varint,8,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"` // with confirm: seconds
 	Renewed       bool                   `protobuf:"varint,9,opt,name=renewed,proto3" json:"renewed,omitempty"`                               // the stored refresh token is surely the latest
+	DropToken     bool                   `protobuf:"varint,240,opt,name=drop_token,json=dropToken,proto3" json:"drop_token,omitempty"`        // the provider takes the refresh token no more
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +285,13 @@ func (x *RecheckProviderLogin) GetRefreshUntil() int64 {
 func (x *RecheckProviderLogin) GetRenewed() bool {
 	if x != nil {
 		return x.Renewed
+	}
+	return false
+}
+
+func (x *RecheckProviderLogin) GetDropToken() bool {
+	if x != nil {
+		return x.DropToken
 	}
 	return false
 }
@@ -529,7 +537,7 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
 	"\aoffline\x18\x04 \x01(\bR\aoffline\x12%\n" +
-	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x15\x88\xb5\x18G\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb8\xb5\x18\x01\"\x91\x02\n" +
+	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x15\x88\xb5\x18G\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb8\xb5\x18\x01\"\xb1\x02\n" +
 	"\x14RecheckProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -539,7 +547,9 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\aconfirm\x18\x06 \x01(\bR\aconfirm\x12)\n" +
 	"\rrefresh_token\x18\a \x01(\tB\x04\xa8\xb5\x18\x04R\frefreshToken\x12#\n" +
 	"\rrefresh_until\x18\b \x01(\x03R\frefreshUntil\x12\x18\n" +
-	"\arenewed\x18\t \x01(\bR\arenewed:\r\x88\xb5\x18H\x92\xb5\x18\x01\x02\xa8\xb5\x18\x01\"\xfc\x01\n" +
+	"\arenewed\x18\t \x01(\bR\arenewed\x12\x1e\n" +
+	"\n" +
+	"drop_token\x18\xf0\x01 \x01(\bR\tdropToken:\r\x88\xb5\x18H\x92\xb5\x18\x01\x02\xa8\xb5\x18\x01\"\xfc\x01\n" +
 	"\x15SwitchProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +

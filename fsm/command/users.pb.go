@@ -33,7 +33,8 @@ type PutUser struct {
 	EndLogins     bool                   `protobuf:"varint,3,opt,name=end_logins,json=endLogins,proto3" json:"end_logins,omitempty"`
 	RevokeUntil   int64                  `protobuf:"varint,4,opt,name=revoke_until,json=revokeUntil,proto3" json:"revoke_until,omitempty"` // seconds: when the last access token issued so far expires
 	Login         *Login                 `protobuf:"bytes,5,opt,name=login,proto3" json:"login,omitempty"`
-	Credentials   []*state.Credential    `protobuf:"bytes,6,rep,name=credentials,proto3" json:"credentials,omitempty"` // of a new user, even a disabled one
+	Credentials   []*state.Credential    `protobuf:"bytes,6,rep,name=credentials,proto3" json:"credentials,omitempty"`                       // of a new user, even a disabled one
+	PauseAgents   bool                   `protobuf:"varint,240,opt,name=pause_agents,json=pauseAgents,proto3" json:"pause_agents,omitempty"` // if this disables her, her agents run again once she is enabled
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -108,6 +109,13 @@ func (x *PutUser) GetCredentials() []*state.Credential {
 		return x.Credentials
 	}
 	return nil
+}
+
+func (x *PutUser) GetPauseAgents() bool {
+	if x != nil {
+		return x.PauseAgents
+	}
+	return false
 }
 
 // Login is the login in which a user changes her own account. The command is Stale if that login has ended.
@@ -386,7 +394,7 @@ var File_fsm_command_users_proto protoreflect.FileDescriptor
 
 const file_fsm_command_users_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/command/users.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"\x8b\x02\n" +
+	"\x17fsm/command/users.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"\xaf\x02\n" +
 	"\aPutUser\x12*\n" +
 	"\x04user\x18\x01 \x01(\v2\x16.keyraft.state.v1.UserR\x04user\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x1d\n" +
@@ -394,7 +402,8 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"end_logins\x18\x03 \x01(\bR\tendLogins\x12!\n" +
 	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil\x12/\n" +
 	"\x05login\x18\x05 \x01(\v2\x19.keyraft.command.v1.LoginR\x05login\x12>\n" +
-	"\vcredentials\x18\x06 \x03(\v2\x1c.keyraft.state.v1.CredentialR\vcredentials:\t\x88\xb5\x18*\x92\xb5\x18\x01\x04\"\xde\x01\n" +
+	"\vcredentials\x18\x06 \x03(\v2\x1c.keyraft.state.v1.CredentialR\vcredentials\x12\"\n" +
+	"\fpause_agents\x18\xf0\x01 \x01(\bR\vpauseAgents:\t\x88\xb5\x18*\x92\xb5\x18\x01\x04\"\xde\x01\n" +
 	"\x05Login\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +

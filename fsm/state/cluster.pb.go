@@ -34,6 +34,7 @@ type Cluster struct {
 	FormerIssuers []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
 	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"` // an operator set the issuer, so a restart does not change it
 	ResealedAt    int64                  `protobuf:"varint,18,opt,name=resealed_at,json=resealedAt,proto3" json:"resealed_at,omitempty"`   // when the stored keys were last encrypted anew; 0: never
+	Level2At      int64                  `protobuf:"varint,240,opt,name=level2_at,json=level2At,proto3" json:"level2_at,omitempty"`        // when it rose to feature level 2; 0: it has not, or began there
 	// Backups and restores.
 	LastBackup          *StoredBackup `protobuf:"bytes,8,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"` // the newest, whoever stored it
 	LastScheduledBackup *StoredBackup `protobuf:"bytes,9,opt,name=last_scheduled_backup,json=lastScheduledBackup,proto3" json:"last_scheduled_backup,omitempty"`
@@ -132,6 +133,13 @@ func (x *Cluster) GetIssuerFixed() bool {
 func (x *Cluster) GetResealedAt() int64 {
 	if x != nil {
 		return x.ResealedAt
+	}
+	return 0
+}
+
+func (x *Cluster) GetLevel2At() int64 {
+	if x != nil {
+		return x.Level2At
 	}
 	return 0
 }
@@ -969,7 +977,7 @@ var File_fsm_state_cluster_proto protoreflect.FileDescriptor
 
 const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xfa\x05\n" +
+	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x98\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -983,7 +991,8 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\x0eformer_issuers\x18\x06 \x03(\tR\rformerIssuers\x12!\n" +
 	"\fissuer_fixed\x18\a \x01(\bR\vissuerFixed\x12\x1f\n" +
 	"\vresealed_at\x18\x12 \x01(\x03R\n" +
-	"resealedAt\x12?\n" +
+	"resealedAt\x12\x1c\n" +
+	"\tlevel2_at\x18\xf0\x01 \x01(\x03R\blevel2At\x12?\n" +
 	"\vlast_backup\x18\b \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\n" +
 	"lastBackup\x12R\n" +
 	"\x15last_scheduled_backup\x18\t \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x13lastScheduledBackup\x12\x1f\n" +

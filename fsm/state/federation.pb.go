@@ -45,6 +45,7 @@ type IdentityProvider struct {
 	MetadataUri     string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`           // SAML: URL of its metadata
 	Metadata        []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                    // SAML: the metadata itself, instead of metadata_uri
 	Clients         []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients whose login page offers it; empty: all
+	BoundClaims     []*BoundClaim          `protobuf:"bytes,241,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`          // conditions on its logins; all must be met
 	Provision       bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                 // create an account for an unknown user
 	MakeDevelopers  bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"` // such an account gets the role developer
 	MakePartners    bool                   `protobuf:"varint,34,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`       // such an account gets the role partner, and counts as signed up
@@ -54,16 +55,20 @@ type IdentityProvider struct {
 	UsernameClaim   string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"`     // "": preferred_username, email or the subject
 	RolesClaim      string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
 	RoleMapping     []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
+	RolesByName     *bool                  `protobuf:"varint,240,opt,name=roles_by_name,json=rolesByName,proto3,oneof" json:"roles_by_name,omitempty"` // each of its roles gives the role of that name; unset: only while role_mapping is empty
 	ClaimMapping    []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
 	TrustAuthTime   bool                   `protobuf:"varint,23,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"` // if the provider sends no authentication time, use the current time
 	Signals         *Signals               `protobuf:"bytes,24,opt,name=signals,proto3" json:"signals,omitempty"`
 	RecheckAfter    int64                  `protobuf:"varint,25,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never
 	RecheckDisables bool                   `protobuf:"varint,26,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user
-	CreatedAt       int64                  `protobuf:"varint,27,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`                   // milliseconds, like updated_at
-	UpdatedAt       int64                  `protobuf:"varint,28,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64                 `protobuf:"varint,29,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	MaxUnconfirmed  int64                  `protobuf:"varint,242,opt,name=max_unconfirmed,json=maxUnconfirmed,proto3" json:"max_unconfirmed,omitempty"`   // seconds for which a login lasts that it cannot confirm; 0: every recheck must succeed
+	// the deleted SCIM sources that named it, whose leavers stay out; set by the state machine
+	FormerSources []*ScimSource `protobuf:"bytes,243,rep,name=former_sources,json=formerSources,proto3" json:"former_sources,omitempty"`
+	CreatedAt     int64         `protobuf:"varint,27,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds, like updated_at
+	UpdatedAt     int64         `protobuf:"varint,28,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64        `protobuf:"varint,29,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IdentityProvider) Reset() {
@@ -222,6 +227,13 @@ func (x *IdentityProvider) GetClients() []string {
 	return nil
 }
 
+func (x *IdentityProvider) GetBoundClaims() []*BoundClaim {
+	if x != nil {
+		return x.BoundClaims
+	}
+	return nil
+}
+
 func (x *IdentityProvider) GetProvision() bool {
 	if x != nil {
 		return x.Provision
@@ -285,6 +297,13 @@ func (x *IdentityProvider) GetRoleMapping() []*ClaimMapping {
 	return nil
 }
 
+func (x *IdentityProvider) GetRolesByName() bool {
+	if x != nil && x.RolesByName != nil {
+		return *x.RolesByName
+	}
+	return false
+}
+
 func (x *IdentityProvider) GetClaimMapping() []*ClaimMapping {
 	if x != nil {
 		return x.ClaimMapping
@@ -318,6 +337,20 @@ func (x *IdentityProvider) GetRecheckDisables() bool {
 		return x.RecheckDisables
 	}
 	return false
+}
+
+func (x *IdentityProvider) GetMaxUnconfirmed() int64 {
+	if x != nil {
+		return x.MaxUnconfirmed
+	}
+	return 0
+}
+
+func (x *IdentityProvider) GetFormerSources() []*ScimSource {
+	if x != nil {
+		return x.FormerSources
+	}
+	return nil
 }
 
 func (x *IdentityProvider) GetCreatedAt() int64 {
@@ -486,8 +519,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xb9\n" +
-	"\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xb5\f\n" +
 	"\x10IdentityProvider\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
@@ -509,7 +541,8 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\x05scope\x18\v \x01(\tR\x05scope\x12!\n" +
 	"\fmetadata_uri\x18\f \x01(\tR\vmetadataUri\x12 \n" +
 	"\bmetadata\x18\r \x01(\fB\x04\xa8\xb5\x18\x01R\bmetadata\x12\x1e\n" +
-	"\aclients\x18\x0e \x03(\tB\x04\xc0\xb5\x18\x05R\aclients\x12\"\n" +
+	"\aclients\x18\x0e \x03(\tB\x04\xc0\xb5\x18\x05R\aclients\x12@\n" +
+	"\fbound_claims\x18\xf1\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\x12\"\n" +
 	"\tprovision\x18\x0f \x01(\bB\x04\xc0\xb5\x18\x03R\tprovision\x12-\n" +
 	"\x0fmake_developers\x18! \x01(\bB\x04\xc0\xb5\x18\x03R\x0emakeDevelopers\x12)\n" +
 	"\rmake_partners\x18\" \x01(\bB\x04\xc0\xb5\x18\x03R\fmakePartners\x12#\n" +
@@ -521,19 +554,23 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\x0eusername_claim\x18\x13 \x01(\tR\rusernameClaim\x12\x1f\n" +
 	"\vroles_claim\x18\x14 \x01(\tR\n" +
 	"rolesClaim\x12A\n" +
-	"\frole_mapping\x18\x15 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12C\n" +
+	"\frole_mapping\x18\x15 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12(\n" +
+	"\rroles_by_name\x18\xf0\x01 \x01(\bH\x00R\vrolesByName\x88\x01\x01\x12C\n" +
 	"\rclaim_mapping\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12&\n" +
 	"\x0ftrust_auth_time\x18\x17 \x01(\bR\rtrustAuthTime\x123\n" +
 	"\asignals\x18\x18 \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12#\n" +
 	"\rrecheck_after\x18\x19 \x01(\x03R\frecheckAfter\x12)\n" +
-	"\x10recheck_disables\x18\x1a \x01(\bR\x0frecheckDisables\x12\x1d\n" +
+	"\x10recheck_disables\x18\x1a \x01(\bR\x0frecheckDisables\x12(\n" +
+	"\x0fmax_unconfirmed\x18\xf2\x01 \x01(\x03R\x0emaxUnconfirmed\x12R\n" +
+	"\x0eformer_sources\x18\xf3\x01 \x03(\v2\x1c.keyraft.state.v1.ScimSourceB\f\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\rformerSources\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x1b \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"updated_at\x18\x1c \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1d \x01(\x04R\n" +
-	"generation\"\xe2\x03\n" +
+	"generationB\x10\n" +
+	"\x0e_roles_by_name\"\xe2\x03\n" +
 	"\x0fServiceProvider\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12!\n" +
 	"\tentity_id\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\bentityId\x12'\n" +
@@ -572,20 +609,24 @@ var file_fsm_state_federation_proto_goTypes = []any{
 	(*IdentityProvider)(nil), // 0: keyraft.state.v1.IdentityProvider
 	(*ServiceProvider)(nil),  // 1: keyraft.state.v1.ServiceProvider
 	(*ServerTLS)(nil),        // 2: keyraft.state.v1.ServerTLS
-	(*ClaimMapping)(nil),     // 3: keyraft.state.v1.ClaimMapping
-	(*Signals)(nil),          // 4: keyraft.state.v1.Signals
+	(*BoundClaim)(nil),       // 3: keyraft.state.v1.BoundClaim
+	(*ClaimMapping)(nil),     // 4: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),          // 5: keyraft.state.v1.Signals
+	(*ScimSource)(nil),       // 6: keyraft.state.v1.ScimSource
 }
 var file_fsm_state_federation_proto_depIdxs = []int32{
 	2, // 0: keyraft.state.v1.IdentityProvider.tls:type_name -> keyraft.state.v1.ServerTLS
-	3, // 1: keyraft.state.v1.IdentityProvider.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	3, // 2: keyraft.state.v1.IdentityProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	4, // 3: keyraft.state.v1.IdentityProvider.signals:type_name -> keyraft.state.v1.Signals
-	3, // 4: keyraft.state.v1.ServiceProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3, // 1: keyraft.state.v1.IdentityProvider.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	4, // 2: keyraft.state.v1.IdentityProvider.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	4, // 3: keyraft.state.v1.IdentityProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	5, // 4: keyraft.state.v1.IdentityProvider.signals:type_name -> keyraft.state.v1.Signals
+	6, // 5: keyraft.state.v1.IdentityProvider.former_sources:type_name -> keyraft.state.v1.ScimSource
+	4, // 6: keyraft.state.v1.ServiceProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_federation_proto_init() }
@@ -595,8 +636,11 @@ func file_fsm_state_federation_proto_init() {
 	}
 	file_fsm_state_grants_proto_init()
 	file_fsm_state_options_proto_init()
+	file_fsm_state_scim_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_signals_proto_init()
+	file_fsm_state_tenants_proto_init()
+	file_fsm_state_federation_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

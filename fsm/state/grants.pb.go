@@ -53,6 +53,7 @@ type Authorization struct {
 	Factors        []byte   `protobuf:"bytes,27,opt,name=factors,proto3" json:"factors,omitempty"`                                  // see Session
 	Provider       string   `protobuf:"bytes,19,opt,name=provider,proto3" json:"provider,omitempty"`                                // id of the identity provider or realm that the user signed in with
 	ProviderLogin  string   `protobuf:"bytes,20,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin
+	ConfirmedAt    int64    `protobuf:"varint,240,opt,name=confirmed_at,json=confirmedAt,proto3" json:"confirmed_at,omitempty"`     // see Session
 	LoginIssuer    string   `protobuf:"bytes,21,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`       // iss of its ID tokens, if the tenant has several issuers
 	Head           uint64   `protobuf:"varint,22,opt,name=head,proto3" json:"head,omitempty"`                                       // latest event number when a device or CIBA request was approved
 	// A trusted issuer or a delegation.
@@ -253,6 +254,13 @@ func (x *Authorization) GetProviderLogin() string {
 		return x.ProviderLogin
 	}
 	return ""
+}
+
+func (x *Authorization) GetConfirmedAt() int64 {
+	if x != nil {
+		return x.ConfirmedAt
+	}
+	return 0
 }
 
 func (x *Authorization) GetLoginIssuer() string {
@@ -994,11 +1002,12 @@ type TrustedIssuer struct {
 	MapToUser          bool            `protobuf:"varint,21,opt,name=map_to_user,json=mapToUser,proto3" json:"map_to_user,omitempty"`                           // the subject must name a user of the tenant
 	SharesSubjectsWith string          `protobuf:"bytes,22,opt,name=shares_subjects_with,json=sharesSubjectsWith,proto3" json:"shares_subjects_with,omitempty"` // another issuer at which each of its subjects means the same
 	ClaimMapping       []*ClaimMapping `protobuf:"bytes,23,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
-	RolesClaim         string          `protobuf:"bytes,24,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`          // claim or attribute with the roles of a subject that is not a local user
-	RoleMapping        []*ClaimMapping `protobuf:"bytes,25,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`       // maps its role names to local roles
-	ClientId           string          `protobuf:"bytes,26,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // the client that its tokens belong to (ADR 34)
-	ClientMapping      []*ClientRule   `protobuf:"bytes,27,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"` // other clients for some of its tokens; the first match counts
-	SigningAlg         string          `protobuf:"bytes,40,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"`          // never stored: that of the key manager for which the record stands in
+	RolesClaim         string          `protobuf:"bytes,24,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`              // claim or attribute with the roles of a subject that is not a local user
+	RoleMapping        []*ClaimMapping `protobuf:"bytes,25,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`           // maps its role names to local roles
+	RolesByName        *bool           `protobuf:"varint,240,opt,name=roles_by_name,json=rolesByName,proto3,oneof" json:"roles_by_name,omitempty"` // see IdentityProvider
+	ClientId           string          `protobuf:"bytes,26,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                    // the client that its tokens belong to (ADR 34)
+	ClientMapping      []*ClientRule   `protobuf:"bytes,27,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"`     // other clients for some of its tokens; the first match counts
+	SigningAlg         string          `protobuf:"bytes,40,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"`              // never stored: that of the key manager for which the record stands in
 	CreatedAt          int64           `protobuf:"varint,28,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt          int64           `protobuf:"varint,29,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation         uint64          `protobuf:"varint,30,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -1209,6 +1218,13 @@ func (x *TrustedIssuer) GetRoleMapping() []*ClaimMapping {
 		return x.RoleMapping
 	}
 	return nil
+}
+
+func (x *TrustedIssuer) GetRolesByName() bool {
+	if x != nil && x.RolesByName != nil {
+		return *x.RolesByName
+	}
+	return false
 }
 
 func (x *TrustedIssuer) GetClientId() string {
@@ -1954,7 +1970,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\x93\x06\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xb7\x06\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1981,7 +1997,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x03amr\x18\x12 \x03(\tR\x03amr\x12\x18\n" +
 	"\afactors\x18\x1b \x01(\fR\afactors\x12\x1a\n" +
 	"\bprovider\x18\x13 \x01(\tR\bprovider\x12%\n" +
-	"\x0eprovider_login\x18\x14 \x01(\tR\rproviderLogin\x12!\n" +
+	"\x0eprovider_login\x18\x14 \x01(\tR\rproviderLogin\x12\"\n" +
+	"\fconfirmed_at\x18\xf0\x01 \x01(\x03R\vconfirmedAt\x12!\n" +
 	"\flogin_issuer\x18\x15 \x01(\tR\vloginIssuer\x12\x12\n" +
 	"\x04head\x18\x16 \x01(\x04R\x04head\x12\x16\n" +
 	"\x06issuer\x18\x17 \x01(\tR\x06issuer\x12;\n" +
@@ -2080,7 +2097,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xb8\t\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xf4\t\n" +
 	"\rTrustedIssuer\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x1c\n" +
@@ -2108,7 +2125,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\rclaim_mapping\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x1f\n" +
 	"\vroles_claim\x18\x18 \x01(\tR\n" +
 	"rolesClaim\x12A\n" +
-	"\frole_mapping\x18\x19 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12!\n" +
+	"\frole_mapping\x18\x19 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12(\n" +
+	"\rroles_by_name\x18\xf0\x01 \x01(\bH\x00R\vrolesByName\x88\x01\x01\x12!\n" +
 	"\tclient_id\x18\x1a \x01(\tB\x04е\x18\x03R\bclientId\x12C\n" +
 	"\x0eclient_mapping\x18\x1b \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x12%\n" +
 	"\vsigning_alg\x18( \x01(\tB\x04ȵ\x18\x04R\n" +
@@ -2119,7 +2137,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"updated_at\x18\x1d \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1e \x01(\x04R\n" +
-	"generation\"j\n" +
+	"generationB\x10\n" +
+	"\x0e_roles_by_name\"j\n" +
 	"\n" +
 	"ClientRule\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12?\n" +
@@ -2264,6 +2283,7 @@ func file_fsm_state_grants_proto_init() {
 	file_fsm_state_options_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_tenants_proto_init()
+	file_fsm_state_grants_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -123,7 +123,9 @@ type User struct {
 	RolesInUserinfo bool           `protobuf:"varint,41,opt,name=roles_in_userinfo,json=rolesInUserinfo,proto3" json:"roles_in_userinfo,omitempty"` // that login found her roles there, and not in its ID token
 	ProvedAt        int64          `protobuf:"varint,42,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                        // seconds: when she signed in to her realm, by the newest ticket that she has shown
 	StoreClaims     []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"`                // the names of the attributes that come from that store
-	Scim            *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                                 // set if a SCIM source manages the user
+	// hashes of the DNs of her directory groups that were found to be the only ones with their names
+	NamedGroups []string  `protobuf:"bytes,240,rep,name=named_groups,json=namedGroups,proto3" json:"named_groups,omitempty"`
+	Scim        *ScimUser `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"` // set if a SCIM source manages the user
 	// the authors of her disabling; see state.ByAdministrator
 	DisabledBy []string `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`
 	// The state machine sets the rest.
@@ -414,6 +416,13 @@ func (x *User) GetProvedAt() int64 {
 func (x *User) GetStoreClaims() []string {
 	if x != nil {
 		return x.StoreClaims
+	}
+	return nil
+}
+
+func (x *User) GetNamedGroups() []string {
+	if x != nil {
+		return x.NamedGroups
 	}
 	return nil
 }
@@ -745,6 +754,7 @@ type Session struct {
 	ProviderSubject  string `protobuf:"bytes,15,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"`    // the user's subject at the provider
 	ProviderSession  string `protobuf:"bytes,16,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`    // the session at the provider: sid or SAML SessionIndex
 	ProviderName     string `protobuf:"bytes,17,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`             // format of provider_subject
+	ConfirmedAt      int64  `protobuf:"varint,240,opt,name=confirmed_at,json=confirmedAt,proto3" json:"confirmed_at,omitempty"`              // seconds: the last login at a provider that has left no ProviderLogin; 0: not known
 	// The state machine sets the rest.
 	Head       uint64 `protobuf:"varint,18,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the start; a revocation with a later seq applies
 	CreatedAt  int64  `protobuf:"varint,19,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
@@ -911,6 +921,13 @@ func (x *Session) GetProviderName() string {
 		return x.ProviderName
 	}
 	return ""
+}
+
+func (x *Session) GetConfirmedAt() int64 {
+	if x != nil {
+		return x.ConfirmedAt
+	}
+	return 0
 }
 
 func (x *Session) GetHead() uint64 {
@@ -1732,7 +1749,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\"9\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xcf\r\n" +
+	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xfd\r\n" +
 	"\x04User\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x02id\x12 \n" +
@@ -1779,7 +1796,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"roleSource\x12*\n" +
 	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12!\n" +
 	"\tproved_at\x18* \x01(\x03B\x04\xb0\xb5\x18\x02R\bprovedAt\x12!\n" +
-	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x124\n" +
+	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12,\n" +
+	"\fnamed_groups\x18\xf0\x01 \x03(\tB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vnamedGroups\x124\n" +
 	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserB\x04ص\x18\x02R\x04scim\x12)\n" +
 	"\vdisabled_by\x18! \x03(\tB\b\xb0\xb5\x18\x01ص\x18\x01R\n" +
 	"disabledBy\x12+\n" +
@@ -1818,7 +1836,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xaf\x06\n" +
+	"generation\"\xd3\x06\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1840,7 +1858,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x0eprovider_login\x18\x0e \x01(\tR\rproviderLogin\x12)\n" +
 	"\x10provider_subject\x18\x0f \x01(\tR\x0fproviderSubject\x12)\n" +
 	"\x10provider_session\x18\x10 \x01(\tR\x0fproviderSession\x12#\n" +
-	"\rprovider_name\x18\x11 \x01(\tR\fproviderName\x12\x12\n" +
+	"\rprovider_name\x18\x11 \x01(\tR\fproviderName\x12\"\n" +
+	"\fconfirmed_at\x18\xf0\x01 \x01(\x03R\vconfirmedAt\x12\x12\n" +
 	"\x04head\x18\x12 \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x13 \x01(\x03R\tcreatedAt\x12\x1e\n" +
