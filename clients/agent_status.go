@@ -46,6 +46,8 @@ func explainStop(agent *state.Agent) error {
 	switch agent.GetStopReason() {
 	case state.StoppedForParent:
 		return oauth.InvalidClient.Withf("the agent was stopped at %s, because the agent that started it was stopped or lost a right; stop working, and ask that agent for a new agent", at)
+	case state.StoppedForNow:
+		return oauth.InvalidClient.Withf("the agent was paused at %s, together with all agents of its owner; stop working, and try again in some minutes", at)
 	case state.StoppedForOwner:
 		return oauth.InvalidClient.Withf("the agent was stopped at %s, together with all agents of its owner; stop working, and ask the tenant's administrator to resume it", at)
 	}

@@ -88,6 +88,17 @@ func (r *Registration) checkSubject() error {
 	return nil
 }
 
+// choosesSector reports whether a client gives itself pairwise subjects, or those of another host. old may be nil.
+func choosesSector(old, next *state.Client) bool {
+	hosts := func(c *state.Client) []string {
+		if uri := c.GetSectorIdentifierUri(); uri != "" {
+			return redirectHosts([]string{uri})
+		}
+		return redirectHosts(c.GetRedirectUris())
+	}
+	return next.GetSubjectType() == subjectPairwise && (old.GetSubjectType() != subjectPairwise || !slices.Equal(hosts(old), hosts(next)))
+}
+
 // redirectHosts returns the distinct hosts of uris, with "" for a URI that has no host.
 func redirectHosts(uris []string) []string {
 	var hosts []string

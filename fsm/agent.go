@@ -197,8 +197,9 @@ func (s step) markStopped(c *state.Client, reason string) {
 
 // stopOne stops one agent, revokes its tokens and returns the sequence number. It ignores descendants.
 func (s step) stopOne(c *state.Client, reason string) uint64 {
-	if !c.GetDisabled() {
+	if mayRun(c) {
 		c = cloneOf(c)
+		c.Agent.StoppedAt = 0
 		s.markStopped(c, reason)
 		s.writeAgent(c)
 	}
@@ -244,12 +245,17 @@ func (s step) resumeAgent(c *command.ResumeAgent) command.Result {
 	if parent := old.GetAgent().Parent(); parent != "" && !fitsParent(old, s.findAgent(c.GetTenant(), parent)) {
 		return reject(command.Conflict)
 	}
+	s.markRunning(old)
+	return command.Result{Generation: s.index}
+}
+
+// markRunning stores a stopped agent as one that runs.
+func (s step) markRunning(old *state.Client) {
 	next := cloneOf(old)
 	next.Disabled = false
 	next.Agent.StoppedAt = 0
 	next.Agent.StopReason = ""
 	s.writeAgent(next)
-	return command.Result{Generation: s.index}
 }
 
 // stopAgentsOf stops the running agents that a user owns. Children have the owner of their parent, so this
@@ -257,7 +263,7 @@ func (s step) resumeAgent(c *command.ResumeAgent) command.Result {
 func (s step) stopAgentsOf(tenant, user string) {
 	ids := s.AgentIDs(tenant, user, "", math.MaxInt)
 	for _, c := range s.Agents(tenant, ids) {
-		if c.GetDisabled() {
+		if !mayRun(c) {
 			continue
 		}
 		s.stopOne(c, state.StoppedForOwner)

@@ -120,7 +120,8 @@ func asksMore(old, next []*state.BoundClaim) bool {
 func takesRolesAway(old, next *state.TrustedIssuer) bool {
 	equal := func(a, b *state.ClaimMapping) bool { return proto.Equal(a, b) }
 	keepsRules := slices.EqualFunc(old.GetRoleMapping(), next.GetRoleMapping(), equal) // even a new one can displace another
-	return old.GetRolesClaim() != "" && (!keepsRules || old.GetRolesClaim() != next.GetRolesClaim())
+	stopsByName := old.GivesRolesByName() && !next.GivesRolesByName()
+	return old.GetRolesClaim() != "" && (!keepsRules || stopsByName || old.GetRolesClaim() != next.GetRolesClaim())
 }
 
 // deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were issued for its tokens.

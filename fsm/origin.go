@@ -114,10 +114,8 @@ func (s step) revokeLogins(tenant, marker string) uint64 {
 func (s step) stopOrphanedAgents(tenant string) {
 	ids := s.AgentIDs(tenant, "", "", math.MaxInt)
 	for _, c := range s.Agents(tenant, ids) {
-		if c.GetDisabled() {
-			continue
-		}
-		if s.checkOwner(c) != command.Accepted {
+		isOrphan := !c.GetDisabled() && s.checkOwner(c) != command.Accepted
+		if isOrphan || isPaused(c) && s.hasEnded(s.User(tenant, c.GetAgent().GetOwner()), "") {
 			s.stopOne(c, state.StoppedForOwner)
 		}
 	}

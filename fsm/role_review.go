@@ -294,7 +294,8 @@ func (r *roleReview) compareMappings() {
 	for _, p := range r.before.IdentityProviders(r.tenant) {
 		stores = append(stores, p.GetId())
 		next := r.IdentityProviderByID(r.tenant, p.GetId())
-		if next != nil && p.RoleSource() != "" && next.RoleSource() != p.RoleSource() {
+		stopsByName := p.GivesRolesByName() && !next.GivesRolesByName()
+		if next != nil && p.RoleSource() != "" && (stopsByName || !next.ReadsRolesAs(p.RoleSource())) {
 			for _, role := range r.AllRoles(r.tenant) {
 				r.roles = append(r.roles, role.GetName())
 			}

@@ -57,8 +57,13 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	r := command.Result{Generation: s.index}
 	settleAuthors(next)
 	changesSource := s.joinSourceProvider(old, next)
-	if s.IsActive(old) && !s.IsActive(next) {
+	switch wasActive := s.IsActive(old); {
+	case wasActive && !s.IsActive(next) && c.GetPauseAgents():
+		s.pauseAgentsOf(next.GetTenant(), next.GetId())
+	case wasActive && !s.IsActive(next):
 		s.stopAgentsOf(next.GetTenant(), next.GetId())
+	case old.GetDisabled() && len(without(next.GetDisabledBy(), old.GetDisabledBy())) > 0 && !c.GetPauseAgents():
+		s.endPauseOf(next, false)
 	}
 
 	until := c.GetRevokeUntil()
@@ -87,6 +92,9 @@ func (s step) putUser(c *command.PutUser) command.Result {
 
 	s.markHeld(old, next)
 	s.PutUser(old, next)
+	if old.GetDisabled() && s.IsActive(next) {
+		s.endPauseOf(next, true)
+	}
 	for _, m := range c.GetCredentials() {
 		s.addCredential(m)
 	}

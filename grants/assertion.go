@@ -78,6 +78,7 @@ type assertion struct {
 	client       string      // the request's client, if that is the subject; see mayNameClient
 	mappedClaims []*state.Attribute
 	roles        []string // roles from the issuer, for a subject that is not a local user
+	mappedRoles  []string // those of roles that its role_mapping gives
 
 	limit func(scope string) bool // set if it is a key manager's token with scopes of its own
 	offer *mcpOffer               // further scopes for the client; set only for an ID-JAG
@@ -393,7 +394,8 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 
 	tenant := in.Tenant.GetId()
 	if claim := out.issuer.GetRolesClaim(); claim != "" && !isUnverifiedEmail(out.issuer, claims, claim) {
-		out.roles = identity.MapExternalRoles(oauth.FindClaim(claims, claim), out.issuer.GetRoleMapping())
+		out.mappedRoles, out.roles = identity.MapExternalRoles(oauth.FindClaim(claims, claim), out.issuer)
+		out.roles = slices.Concat(out.mappedRoles, out.roles)
 	}
 
 	if out.subject == in.Client.GetId() && out.mayNameClient(in.View, out.subject) {
@@ -493,9 +495,5 @@ func (x *assertion) holder(in *Input) *state.User {
 	if x.user != nil {
 		return x.user
 	}
-	user := &state.User{Tenant: in.Tenant.GetId(), Roles: x.roles, StoreRoles: x.roles}
-	if len(x.issuer.GetRoleMapping()) > 0 {
-		user.MappedRoles = x.roles
-	}
-	return user
+	return &state.User{Tenant: in.Tenant.GetId(), Roles: x.roles, StoreRoles: x.roles, MappedRoles: x.mappedRoles}
 }

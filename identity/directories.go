@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -203,7 +204,11 @@ func (r *directoryStore) queryUser(
 		return nil, err
 	}
 
+	var namedGroups []string
 	entry, err := question(d.Directory)
+	if err == nil {
+		namedGroups, err = settleGroupNames(ctx, v, r.row, d.Directory, entry)
+	}
 	if !errors.Is(err, directory.ErrBusy) {
 		r.cfg.Directories.logAvailability(r.row, d, err)
 	}
@@ -223,6 +228,7 @@ func (r *directoryStore) queryUser(
 	}
 
 	person := userFromEntry(v, r.row, entry)
+	person.namedGroups = namedGroups
 	person.renamed = func(ctx context.Context, owner *state.User) (bool, error) {
 		return r.isRenamed(ctx, d.Directory, owner)
 	}
@@ -236,18 +242,21 @@ func (r *directoryStore) queryUser(
 		return nil, err
 	}
 
-	return r.setGone(ctx, user, false)
+	return r.setGone(ctx, user, nil)
 }
 
-// setGone adds or lifts the directory's own disabling of a user.
-func (r *directoryStore) setGone(ctx context.Context, user *state.User, isGone bool) (*state.User, error) {
+// setGone adds the directory's own disabling of a user, for a cause of which cannotSignIn is true. If that is nil, it lifts it.
+func (r *directoryStore) setGone(ctx context.Context, user *state.User, cause error) (*state.User, error) {
 	author := state.ByProvider + r.row.GetId()
-	if user.IsDisabledBy(author) == isGone {
+	if user.IsDisabledBy(author) == (cause != nil) {
 		return user, nil
 	}
 	next := proto.CloneOf(user)
-	next.SetDisabledBy(author, isGone)
-	return r.put(ctx, next, user.GetGeneration(), false)
+	next.SetDisabledBy(author, cause != nil)
+
+	// A wrong base or filter looks the same as a deletion, so only what the directory says about her ends her agents.
+	pauses := cause != nil && !errors.Is(cause, errBadCredentials)
+	return r.commitUser(ctx, &command.PutUser{User: next, Expect: user.GetGeneration(), PauseAgents: pauses})
 }
 
 // cannotSignIn reports whether err is the answer of queryUser about one user, and no fault of the directory or the cluster.
@@ -275,7 +284,7 @@ func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *sta
 	})
 
 	if cannotSignIn(err) {
-		_, err = store.setGone(ctx, user, true)
+		_, err = store.setGone(ctx, user, err)
 	}
 	return err
 }

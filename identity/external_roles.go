@@ -12,17 +12,25 @@ import (
 // roleAdmin is the administrator role. An external server can grant it only through an explicit mapping.
 const roleAdmin = "admin"
 
-// MapExternalRoles converts an external server's roles claim, a JSON list or comma-separated string, to
-// tenant roles. If mapping is empty, it keeps every name except the administrator role.
-func MapExternalRoles(value json.RawMessage, mapping []*state.ClaimMapping) []string {
-	if len(mapping) == 0 {
-		return slices.DeleteFunc(externalNames(value, nil), func(name string) bool { return name == "" || name == roleAdmin })
+// RoleRules are the rules by which an identity provider or a trusted issuer gives roles. They add up.
+type RoleRules interface {
+	GetRoleMapping() []*state.ClaimMapping
+	GivesRolesByName() bool
+}
+
+// MapExternalRoles converts an external server's roles claim, a JSON list or comma-separated string, to tenant roles: those
+// that its mapping gives, and the others that it gives by name. The administrator role is never among the latter.
+func MapExternalRoles(value json.RawMessage, rules RoleRules) (mapped, byName []string) {
+	for _, rule := range MatchingRules(value, rules.GetRoleMapping()) {
+		mapped = append(mapped, rule.GetLocal())
 	}
-	var out []string
-	for _, rule := range MatchingRules(value, mapping) {
-		out = append(out, rule.GetLocal())
+	if !rules.GivesRolesByName() {
+		return mapped, nil
 	}
-	return out
+
+	return mapped, slices.DeleteFunc(externalNames(value, rules.GetRoleMapping()), func(name string) bool {
+		return name == "" || name == roleAdmin || slices.Contains(mapped, name)
+	})
 }
 
 // MatchingRules returns the entries of mapping, from external to local role names, whose external name occurs

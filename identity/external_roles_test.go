@@ -34,8 +34,8 @@ func TestExternalRolesAreReadInEveryFormat(t *testing.T) {
 		"a text with a setting in it":      {`"buyer,team=blue"`, mapping, []string{"buyer"}},
 		"an object":                        {`{"a":1}`, mapping, nil},
 	} {
-		got := identity.MapExternalRoles(json.RawMessage(c.value), c.mapping)
-		assert.Empty(t, cmp.Diff(c.want, got, cmpopts.EquateEmpty()), name)
+		mapped, byName := identity.MapExternalRoles(json.RawMessage(c.value), &state.IdentityProvider{RolesClaim: "r", RoleMapping: c.mapping})
+		assert.Empty(t, cmp.Diff(c.want, append(mapped, byName...), cmpopts.EquateEmpty()), name)
 	}
 }
 

@@ -34,7 +34,8 @@ type ExternalUser struct {
 	Locale        string
 	Roles, Groups []string                   // names in the tenant
 	RoleSource    string                     // see state.IdentityProvider.RoleSource
-	Mapped        bool                       // Roles come from an administrator's role_mapping
+	Mapped        bool                       // Roles come from an administrator's role_mapping, except for ByName
+	ByName        []string                   // those of Roles that only their name gives
 	Rules         []*state.ClaimMapping      // the rules of role_mapping that gave Roles
 	Claims        map[string]json.RawMessage // null removes a claim
 
@@ -44,6 +45,8 @@ type ExternalUser struct {
 	// ProvedAt is set if all this comes from a ticket, which she may have kept for hours: it is when she signed in to her realm,
 	// in Unix seconds.
 	ProvedAt int64
+
+	namedGroups []string // see state.User.NamedGroups
 
 	// renamed reports whether owner was renamed or deleted in the store. It is nil if the store cannot be
 	// queried.
@@ -143,12 +146,11 @@ func FormerAccount(v *state.View, p *ExternalUser) (*state.User, error) {
 	return &state.User{Tenant: p.Tenant, SessionsAfter: min(d.DeletedAt()*1000, v.Clock()), SessionsHead: d.GetHead()}, err
 }
 
-// LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by this mapping. claim may be nil.
+// LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by these rules. claim may be nil.
 // It returns command.Stale after a concurrent change.
-func (u *Users) LimitStoreRoles(
-	ctx context.Context, v *state.View, user *state.User, claim json.RawMessage, mapping []*state.ClaimMapping,
-) error {
-	next, kept := proto.CloneOf(user), MapExternalRoles(claim, mapping)
+func (u *Users) LimitStoreRoles(ctx context.Context, v *state.View, user *state.User, claim json.RawMessage, rules RoleRules) error {
+	mapped, byName := MapExternalRoles(claim, rules)
+	next, kept := proto.CloneOf(user), slices.Concat(mapped, byName)
 	kept = slices.DeleteFunc(kept, func(role string) bool { return !v.HoldsRole(user, role) }) // only a login gives roles
 	isLost := func(role string) bool {
 		return slices.Contains(user.GetStoreRoles(), role) && !slices.Contains(kept, role)
@@ -156,8 +158,9 @@ func (u *Users) LimitStoreRoles(
 	for _, list := range []*[]string{&next.Roles, &next.StoreRoles, &next.MappedRoles} {
 		*list = slices.DeleteFunc(*list, isLost)
 	}
+	next.MappedRoles = slices.DeleteFunc(next.MappedRoles, func(role string) bool { return !slices.Contains(mapped, role) })
 
-	if next.MappedBy = rulesFor(MatchingRules(claim, mapping), next.GetMappedRoles()); proto.Equal(user, next) {
+	if next.MappedBy = rulesFor(MatchingRules(claim, rules.GetRoleMapping()), next.GetMappedRoles()); proto.Equal(user, next) {
 		return nil
 	}
 	_, err := u.put(ctx, next, user.GetGeneration(), false)
@@ -241,10 +244,11 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.RolesInUserinfo = p.RolesInUserinfo
 	row.StoreClaims = slices.Sorted(maps.Keys(p.Claims))
 	row.StoreGroups = groups
+	row.NamedGroups = p.namedGroups
 	row.MappedRoles = nil
 	row.MappedBy = nil
 	if p.Mapped {
-		row.MappedRoles = roles
+		row.MappedRoles = slices.DeleteFunc(slices.Clone(roles), func(role string) bool { return slices.Contains(p.ByName, role) })
 		row.MappedBy = rulesFor(p.Rules, roles)
 	}
 

@@ -160,6 +160,9 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 	defer dir.Close()
 
 	report := dir.Check(ctx, username)
+	if slices.ContainsFunc(report, func(step directory.Step) bool { return step.Step == "groups" && step.OK }) {
+		report = append(report, checkGroupNames(ctx, v, s, dir)...)
+	}
 	for _, m := range s.GetClaimMapping() {
 		if directory.IsPhotoAttribute(m.GetRemote()) {
 			report = append(report, directory.Step{

@@ -366,14 +366,21 @@ var errClientHasID = oauth.AccessDenied.With("a client of this tenant has the id
 
 // put stores a user. first holds the credentials that a new one is created with.
 func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogins bool, first ...*state.Credential) (*state.User, error) {
+	return u.commitUser(ctx, &command.PutUser{User: row, Expect: expect, EndLogins: endLogins, Credentials: first})
+}
+
+// commitUser is put for a command, which it completes.
+func (u *Users) commitUser(ctx context.Context, change *command.PutUser) (*state.User, error) {
 	v, err := u.cfg.View(ctx, state.Local)
 	if err != nil {
 		return nil, err
 	}
 
+	row, expect := change.GetUser(), change.GetExpect()
 	row.EmailKey = addressKey(row)
-	change := &command.PutUser{User: row, Expect: expect, EndLogins: endLogins, Login: command.LoginFrom(ctx), Credentials: first}
-	if endLogins || row.GetDisabled() { // only when revoking, because TokensEnd is slow with many clients
+	change.Login = command.LoginFrom(ctx)
+	change.PauseAgents = change.GetPauseAgents() && v.Counters().Level >= 2
+	if change.GetEndLogins() || row.GetDisabled() { // only when revoking, because TokensEnd is slow with many clients
 		change.RevokeUntil = u.cfg.TokensEnd(v, row.GetTenant())
 	}
 	putErr := u.cfg.Propose.Commit(ctx, change)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -60,7 +61,8 @@ func (s *Subjects) ForClient(v *state.View, client *state.Client, user string) (
 }
 
 // sectorOf returns the host of the client's sector_identifier_uri or redirect URIs (OpenID Connect Core
-// §8.1). A client with neither, or with a loopback host, gets its own sector.
+// §8.1). A client with neither, or with a loopback host, gets its own sector. One that has registered itself shares a sector only
+// with others that have, since nobody has checked that the host is its own.
 func sectorOf(client *state.Client) (string, error) {
 	clientSector := "client " + client.GetId() // cannot collide with a host name
 	if client.HasDocument() {                  // a document can list anybody's redirect URIs
@@ -88,10 +90,21 @@ func sectorOf(client *state.Client) (string, error) {
 		sector = host
 	}
 
-	if sector == "" {
+	switch {
+	case sector == "" || sector == clientSector:
+		return clientSector, nil
+	case !client.GetSectorApart():
+		return sector, nil
+	case slices.ContainsFunc(uris, hasOwnScheme):
 		return clientSector, nil
 	}
-	return sector, nil
+	return "registered " + sector, nil
+}
+
+// hasOwnScheme reports whether a URI leads to an application, which can put anybody's host into it.
+func hasOwnScheme(uri string) bool {
+	scheme, _, _ := strings.Cut(strings.ToLower(uri), ":")
+	return scheme != "https" && scheme != "http"
 }
 
 func isLoopback(host string) bool {

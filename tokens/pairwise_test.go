@@ -21,6 +21,11 @@ func TestPairwiseSubjectsDifferBySector(t *testing.T) {
 	pairwise := func(id, sector string, redirects ...string) *state.Client {
 		return &state.Client{Tenant: "default", Id: id, SubjectType: "pairwise", SectorIdentifierUri: sector, RedirectUris: redirects}
 	}
+	registered := func(id, redirect string) *state.Client {
+		c := pairwise(id, "", redirect)
+		c.SectorApart = true
+		return c
+	}
 	of := func(c *state.Client, user string) (string, string) {
 		t.Helper()
 		sub, err := subjects.ForClient(w.view(), c, user)
@@ -46,9 +51,11 @@ func TestPairwiseSubjectsDifferBySector(t *testing.T) {
 	}{
 		"another client of the sector": {pairwise("b", "https://app.example/sector.json", "https://x.example/cb"),
 			"u1", true, "app.example"},
-		"another user":            {pairwise("a", "", "https://app.example/cb"), "u2", false, "app.example"},
-		"another sector":          {pairwise("c", "", "https://other.example/cb"), "u1", false, "other.example"},
-		"a client without a host": {pairwise("d", ""), "u1", false, "client d"},
+		"another user":                        {pairwise("a", "", "https://app.example/cb"), "u2", false, "app.example"},
+		"another sector":                      {pairwise("c", "", "https://other.example/cb"), "u1", false, "other.example"},
+		"a client without a host":             {pairwise("d", ""), "u1", false, "client d"},
+		"a client that has registered itself": {registered("r", "https://app.example/cb"), "u1", false, "registered app.example"},
+		"one with a scheme of its own":        {registered("s", "com.stranger.app://app.example/cb"), "u1", false, "client s"},
 		"applications on loopback are no sector": {pairwise("e", "", "http://127.0.0.1/cb", "http://localhost/cb", "http://[::1]/cb"),
 			"u1", false, "client e"},
 	} {

@@ -681,7 +681,7 @@ paths:
       tags: [Clients]
       summary: Rotate a client's secret
       description: |-
-        The previous secret stays valid until the next rotation, or for the duration `keep`, which may be 0. Any older
+        The previous secret stays valid for seven days, or for the duration `keep`, which may be 0. Any older
         secret is removed. A secret that the request chooses is not shown, and sending the current one rotates nothing.
         With 0, a client that registered itself also loses its registration access token, and only an administrator can change it then.
       x-keyraft-tenanted: true
@@ -913,7 +913,7 @@ components:
         client_secret_sha256: &secret-sha256 {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
         client_secret_hash: &secret-hash {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
         client_secret_expires_at: &secret-end {oneOf: [{type: number}, {type: string}], description: 'The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none'}
-        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret'}
+        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. A rotation without it gives seven days. 0 ends it now, and also the registration access token, which could get a new secret'}
         previous_secret_valid: {$ref: 'common.yaml#/x-properties/read-only'}
         previous_secret_expires_at: {$ref: 'common.yaml#/x-properties/read-only'}
         client_id_issued_at: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -1104,7 +1104,7 @@ components:
         parent: {type: string, description: The agent that started this one}
         may_start_agents: {type: boolean}
         stopped_at: {type: integer, format: int64}
-        stop_reason: {type: string, enum: [direct, parent, owner]}
+        stop_reason: {type: string, enum: [direct, parent, owner, paused], description: "With `paused`, the owner's directory does not find her, and the agent runs again once it does"}
         last_token: {$ref: '#/components/schemas/AgentToken'}
         client_secret: {$ref: '#/components/schemas/SelfRegisteredClient/properties/client_secret'}
     AgentList:

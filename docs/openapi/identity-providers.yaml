@@ -442,7 +442,9 @@ components:
           subject_claim: {type: string, maxLength: 512, description: The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID}
           username_claim: {type: string, maxLength: 512}
           roles_claim: {type: string, maxLength: 512}
-          role_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}, description: "Maps the provider's roles to Keyraft roles. If omitted, all roles except admin are matched by name, and they grant no scopes that start with `keyraft:`"}
+          role_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}, description: "Maps the provider's roles to Keyraft roles"}
+          roles_by_name: {type: boolean, description: 'Lets each role in `roles_claim` give the role of that name too, but never `admin` or a scope that starts with `keyraft:`'}
+          bound_claims: {$ref: 'trusted-issuers.yaml#/components/schemas/BoundClaims'}
           claim_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}}
         client_secret: {type: string, format: password, writeOnly: true, description: 'Never returned. If omitted, the stored secret is kept. Send it again when the issuer changes'}
         confidential: {type: boolean, description: Read-only. True if a client secret is stored. An update ignores it}

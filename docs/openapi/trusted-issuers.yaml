@@ -269,8 +269,9 @@ components:
               - {type: string, maxLength: 65536}
               - {type: array, maxItems: 10, items: {type: string, maxLength: 65536}}
           metadata: {type: string, description: "The issuer's SAML metadata document or its HTTPS URL. From a document, Keyraft stores the certificates"}
-          roles_claim: {type: string, maxLength: 512, description: 'The claim or attribute with the roles of a subject that is not a Keyraft user. Without role_mapping, it can grant any role except admin'}
-          role_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}, description: Maps the issuer's roles to Keyraft roles. Unmapped roles are ignored}
+          roles_claim: {type: string, maxLength: 512, description: 'The claim or attribute with the roles of a subject that is not a Keyraft user'}
+          role_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}, description: Maps the issuer's roles to Keyraft roles}
+          roles_by_name: {$ref: 'identity-providers.yaml#/components/schemas/IdentityProviderMembers/properties/roles_by_name'}
           jwks: {type: object, description: "The issuer's public keys. Set at most one of `jwks`, `jwks_uri` and `pem`. Without any of them, Keyraft reads `jwks_uri` from the issuer's discovery document"}
           jwks_uri: {type: string, description: HTTPS URL of the issuer's public keys}
           pem: {type: string, description: 'Certificates or public keys, for tokens without kid'}

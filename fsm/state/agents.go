@@ -23,6 +23,7 @@ const (
 	StoppedDirectly  = "direct"
 	StoppedForParent = "parent" // the parent was stopped, or lost a right that the child has
 	StoppedForOwner  = "owner"  // the owner was stopped, disabled or deleted
+	StoppedForNow    = "paused" // the owner's directory does not find her, and the agent runs again once it does
 )
 
 // Parent returns the client ID of the agent that started this one, or "".

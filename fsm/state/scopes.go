@@ -81,13 +81,18 @@ func (v *View) IsRoleGranted(user *User, role string) bool {
 
 // HoldsRole reports whether the user has the role directly, not through a group. A role may come from a
 // role_mapping rule of the user's identity provider, directory or Kerberos realm. Such a role no longer
-// counts once the rule is removed or that source is disabled. Nor does any role of a provider that now reads them in another way.
+// counts once the rule is removed or that source is disabled. Nor does any role of a provider that now reads them in another way,
+// or one that it gave by name, if it has stopped doing so.
 func (v *View) HoldsRole(user *User, role string) bool {
 	if !slices.Contains(user.GetRoles(), role) {
 		return false
 	}
 	if user.GetRoleSource() != "" && slices.Contains(user.GetStoreRoles(), role) {
-		if p := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); p.RoleSource() != user.GetRoleSource() {
+		p := v.IdentityProviderByID(user.GetTenant(), user.GetStore())
+		if !p.ReadsRolesAs(user.GetRoleSource()) {
+			return false
+		}
+		if p.RolesByName != nil && !p.GetRolesByName() && !slices.Contains(user.GetMappedRoles(), role) {
 			return false
 		}
 	}
@@ -100,18 +105,6 @@ func (v *View) HoldsRole(user *User, role string) bool {
 			return givesRole(rule) && rule.GetRemote() == m.GetRemote()
 		})
 	})
-}
-
-// RoleSource describes how a provider, which may be nil, reads its users' roles. It is "" if it reads none.
-func (p *IdentityProvider) RoleSource() string {
-	source := p.GetRolesClaim()
-	if source == "email" && p.GetTrustEmail() {
-		source += ", unverified"
-	}
-	if len(p.GetRoleMapping()) > 0 {
-		source += ", mapped"
-	}
-	return source
 }
 
 // RoleMappingOf returns the role_mapping of the provider, directory or realm with the ID store. It returns

@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -41,11 +42,14 @@ type providerBody struct {
 	UsernameClaim  string         `json:"username_claim,omitempty" store:"UsernameClaim"`
 	RolesClaim     string         `json:"roles_claim,omitempty" store:"RolesClaim"`
 	RoleMapping    []claimMapping `json:"role_mapping,omitempty" store:"RoleMapping"`
+	RolesByName    *bool          `json:"roles_by_name,omitempty" store:"-"`
 	ClaimMapping   []claimMapping `json:"claim_mapping,omitempty" store:"ClaimMapping"`
 	MakeDevelopers bool           `json:"make_developers,omitempty" store:"MakeDevelopers"`
 	MakePartners   bool           `json:"make_partners,omitempty" store:"MakePartners"`
 	TrustAuthTime  bool           `json:"trust_auth_time,omitempty" store:"TrustAuthTime"`
 	KeepAccounts   bool           `json:"keep_accounts,omitempty" store:"-"` // write-only
+
+	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty" store:"BoundClaims"`
 
 	servertls.Settings `store:"-"`
 	PrivateKey         json.RawMessage `json:"private_key,omitempty" store:"-"`
@@ -58,7 +62,9 @@ type providerBody struct {
 	record *state.IdentityProvider // built from the fields during validation
 }
 
-var providerFields = storetag.MustMap[providerBody, state.IdentityProvider](convertClaimMappings)
+var providerFields = storetag.MustMap[providerBody, state.IdentityProvider](
+	convertClaimMappings, storetag.Convert(clients.BoundClaims.ToRecords, clients.BoundClaimsOf),
+)
 
 // providerEndpoints returns the endpoints that manage and test a tenant's external identity providers.
 func (a *api) providerEndpoints() []endpoint {
@@ -149,7 +155,13 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	}
 	p.RecheckAfter = int64(recheck / time.Second)
 
+	if p.RolesByName, err = r.decideRolesByName(in.RolesByName, old, p); err != nil {
+		return err
+	}
 	if err := a.Federation.CheckProvider(p, own); err != nil {
+		return err
+	}
+	if err := federation.CheckWhoGetsAccounts(r.view, old, p); err != nil {
 		return err
 	}
 	if err := a.Federation.SetTLS(r.view, old, p, in.Settings, in.Signals.AddsAddress(old.GetSignals())); err != nil {
@@ -172,6 +184,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 func providerBodyOf(p *state.IdentityProvider) providerBody {
 	b := providerFields.ToBody(p)
 	b.Metadata = p.GetMetadataUri()
+	b.RolesByName = showRolesByName(p)
 	b.Confidential = p.GetClientSecret() != ""
 	b.Settings = servertls.SettingsOf(p.GetTls())
 	b.PrivateKey = servertls.HideSecret(p.GetPrivateKey())

@@ -43,6 +43,7 @@ type issuerBody struct {
 	TokenExchange bool            `json:"token_exchange,omitempty" store:"TokenExchange"`
 	RolesClaim    string          `json:"roles_claim,omitempty" store:"RolesClaim"`
 	RoleMapping   []claimMapping  `json:"role_mapping,omitempty" store:"RoleMapping"`
+	RolesByName   *bool           `json:"roles_by_name,omitempty" store:"-"`
 
 	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty" store:"BoundClaims"`
 
@@ -204,6 +205,12 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 		i.Jwks = public
 	}
 
+	byName, err := r.decideRolesByName(in.RolesByName, r.view.TrustedIssuer(r.tenant, i.RecordName()), i)
+	if err != nil {
+		return err
+	}
+	i.RolesByName = byName
+
 	if err := issuers.CheckName(r.view, i); err != nil {
 		return err
 	}
@@ -290,6 +297,7 @@ func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 	b.Issuer = i.GetIssuer()
 	b.Metadata = i.GetMetadataUri()
 	b.JWKS = i.GetJwks()
+	b.RolesByName = showRolesByName(i)
 	b.Settings = servertls.SettingsOf(i.GetTls())
 	b.HasBearerToken = i.GetBearerToken() != ""
 	if i.GetKind() != issuers.KindSAML {

@@ -22,6 +22,8 @@ const (
 	membersPerFilter = 50
 	// pageSize is the size of a result page (RFC 2696). Servers refuse more than about 1000.
 	pageSize = 500
+	// maxPages ends a search with a server that never sends the last page.
+	maxPages = 2 * MaxGroups
 	// maxPOSIXName is Linux's LOGIN_NAME_MAX, in bytes.
 	maxPOSIXName = 256
 )
@@ -113,6 +115,25 @@ func primaryGroupFilter(user *ldap.Entry) string {
 	return "(objectSid=" + escapeBytes(binary.LittleEndian.AppendUint32(domain, uint32(group))) + ")"
 }
 
+// GroupsNamed returns all groups that have one of the names. Errors: ErrTooManyGroups, ErrUnavailable, ErrBusy.
+func (d *Directory) GroupsNamed(ctx context.Context, names []string) (groups []Group, err error) {
+	for chunk := range slices.Chunk(names, membersPerFilter) {
+		var items strings.Builder
+		for _, name := range chunk {
+			items.WriteString("(" + d.cfg.GroupName + "=" + ldap.EscapeFilter(name) + ")")
+		}
+
+		found, err := d.findGroups(ctx, items.String())
+		if err != nil {
+			return nil, err
+		}
+		if groups = append(groups, found...); len(groups) > MaxGroups {
+			return nil, ErrTooManyGroups
+		}
+	}
+	return groups, nil
+}
+
 // findGroups returns the groups that match any of the filter items. It stops after MaxGroups+1 groups.
 func (d *Directory) findGroups(ctx context.Context, items string) ([]Group, error) {
 	if items == "" {
@@ -134,14 +155,17 @@ func (d *Directory) findGroups(ctx context.Context, items string) ([]Group, erro
 	return out, nil
 }
 
-var errSizeLimit = fmt.Errorf("%w: the result exceeds a size limit", ErrUnavailable)
+var (
+	errSizeLimit = fmt.Errorf("%w: the result exceeds a size limit", ErrUnavailable)
+	errEndless   = fmt.Errorf("%w: it does not send the rest of a result", ErrUnavailable)
+)
 
 // searchPaged runs a paged search and calls fn for each entry, up to the given limit.
 func (d *Directory) searchPaged(ctx context.Context, base, filter string, attributes []string, limit int, fn func(*ldap.Entry)) error {
 	var all []*ldap.Entry
 	err := d.do(ctx, search, func(c *conn, deadline time.Time) error {
 		all = nil // discard partial results from a failed server
-		for page := ldap.NewControlPaging(uint32(min(pageSize, limit))); ; {
+		for pages, page := 1, ldap.NewControlPaging(uint32(min(pageSize, limit))); ; pages++ {
 			c.resetLimits(deadline)
 			result, err := c.Search(&ldap.SearchRequest{
 				BaseDN: base, Scope: ldap.ScopeWholeSubtree, TimeLimit: secondsUntil(deadline), Filter: filter,
@@ -157,8 +181,11 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 				return nil
 			}
 			page.SetCookie(next.Cookie)
-			if len(all) >= limit || len(result.Entries) == 0 {
+			if len(all) >= limit {
 				return abandonPaging(c, page, base, filter)
+			}
+			if pages == maxPages { // only an empty cookie ends a search, and a page may be empty (RFC 2696 §3)
+				return errEndless
 			}
 		}
 	})

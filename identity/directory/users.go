@@ -202,7 +202,7 @@ func (d *Directory) findUser(ctx context.Context, filter string) (*ldap.Entry, e
 			return ErrUnknownUser
 		}
 		found = result.Entries[0]
-		return nil
+		return completeRanges(c, deadline, found)
 	})
 	var ldapErr *ldap.Error
 	if !errors.Is(err, ErrUnknownUser) && !errors.Is(err, ErrUnavailable) && errors.As(err, &ldapErr) {

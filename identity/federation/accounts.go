@@ -21,9 +21,13 @@ var errDisabled = fmt.Errorf("%w: an account of this subject is disabled", ErrUn
 
 // ResolveUser returns the local account for an external login: a linked account, or else a provisioned
 // account. It links by email only if both sides verified the address, to prevent account takeover. It returns
-// ErrUnknown if there is no account and provisioning is off, if any of her accounts is disabled, or if a SCIM source says
-// that she has left or admits only its own users.
+// ErrUnknown if the login does not meet bound_claims, if there is no account and provisioning is off, if any of her accounts is
+// disabled, or if a SCIM source says that she has left or admits only its own users.
 func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogin) (*state.User, error) {
+	if err := a.checkConditions(); err != nil {
+		return nil, err
+	}
+
 	sources, err := sourcesOf(v, a.Provider)
 	if err != nil {
 		return nil, err
@@ -94,7 +98,7 @@ func (l *Broker) limitRoles(ctx context.Context, v *state.View, created *state.U
 	if created == nil {
 		return nil
 	}
-	err := l.cfg.Users.LimitStoreRoles(ctx, v, created, findRoles(a.Provider, a.claims), a.Provider.GetRoleMapping())
+	err := l.cfg.Users.LimitStoreRoles(ctx, v, created, findRoles(a.Provider, a.claims), a.Provider)
 	if errors.Is(err, command.Stale) || errors.Is(err, command.NotFound) {
 		return errLoginState
 	}
@@ -179,6 +183,9 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	}
 	if user.GetSignedUp() {
 		return errLoginState // the account page offers her no provider
+	}
+	if a.checkConditions() != nil {
+		return oauth.AccessDenied.With("that account may not sign in here, so it cannot be connected").ShownAs("refusal.connect_not_admitted")
 	}
 	if !a.Fresh {
 		if a.AuthTime == 0 {
@@ -355,7 +362,8 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 		out.RolesInUserinfo = a.issued != nil && !a.issued.hasRoles
 		out.RoleSource = p.RoleSource()
 		out.Rules = identity.MatchingRules(roles, p.GetRoleMapping())
-		out.Roles = identity.MapExternalRoles(roles, p.GetRoleMapping())
+		out.Roles, out.ByName = identity.MapExternalRoles(roles, p)
+		out.Roles = append(out.Roles, out.ByName...)
 		out.Mapped = len(p.GetRoleMapping()) > 0
 	}
 	return out

@@ -43,7 +43,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 			fmt.Sprintf("give it the metadata at %s", metadataURL),
 		}), nil
 	}
-	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), l.lastLogin(p), l.checkRolesClaim(p))
+	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), checkOpenness(p), l.lastLogin(p), l.checkRolesClaim(p))
 	return append(out, Finding{
 		"registration", true,
 		fmt.Sprintf("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),

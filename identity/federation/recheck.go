@@ -207,7 +207,7 @@ func (l *Logins) dropLostRoles(
 		}
 		user, err := l.findCreated(v, login)
 		if user != nil {
-			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, roles, p.GetRoleMapping())
+			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, roles, p)
 		}
 		if !errors.Is(err, command.Stale) {
 			return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
@@ -97,6 +98,9 @@ func checkNames(p *state.IdentityProvider) error {
 		return validation.Errorf("roles_claim", "role_mapping needs the name of the claim with the roles")
 	}
 	if err := checkPairs("role_mapping", p.GetRoleMapping()); err != nil {
+		return err
+	}
+	if err := clients.CheckBoundClaims("bound_claims", p.GetBoundClaims()); err != nil {
 		return err
 	}
 

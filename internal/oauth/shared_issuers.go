@@ -85,11 +85,13 @@ var sharedIssuers = []SharedIssuer{
 }
 
 // SharedIssuerOf looks up issuer in the list of known multi-customer issuers.
-func SharedIssuerOf(issuer string) (*SharedIssuer, bool) {
+func SharedIssuerOf(issuer string) (*SharedIssuer, bool) { return findIssuer(sharedIssuers, issuer) }
+
+func findIssuer(list []SharedIssuer, issuer string) (*SharedIssuer, bool) {
 	issuer = strings.TrimSuffix(strings.ToLower(issuer), "/")
-	for i := range sharedIssuers {
-		if slices.ContainsFunc(sharedIssuers[i].At, func(at string) bool { return issuer == at || strings.HasPrefix(issuer, at+"/") }) {
-			return &sharedIssuers[i], true
+	for i := range list {
+		if slices.ContainsFunc(list[i].At, func(at string) bool { return issuer == at || strings.HasPrefix(issuer, at+"/") }) {
+			return &list[i], true
 		}
 	}
 	return nil, false

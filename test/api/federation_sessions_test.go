@@ -410,7 +410,7 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 func TestProviderGrantsNoAdminRoleWithoutMapping(t *testing.T) {
 	t.Parallel()
 
-	p := newFakeProvider(t, map[string]any{"roles_claim": "groups"})
+	p := newFakeProvider(t, map[string]any{"roles_claim": "groups", "roles_by_name": true})
 	p.create("roles", map[string]any{"name": "ops"})
 	p.create("scopes", map[string]any{"name": "keyraft:admin", "roles": []string{"ops"}})
 	p.create("scopes", map[string]any{"name": "orders", "roles": []string{"ops"}})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -529,5 +530,25 @@ func TestNoTokenOfRegistrationIsKept(t *testing.T) {
 	require.NoError(t, err)
 	for _, secret := range []string{initial[len(initial)-43:], c.token, c.secret, url.QueryEscape(c.token)} {
 		assert.NotContains(t, string(text)+string(tokens)+n.log.String(), secret, "a secret is kept as it is")
+	}
+}
+
+func TestAClientThatRegistersItselfGetsASectorApart(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), `{"redirect_uris":["https://app.example/cb"],"subject_type":"pairwise"}`)
+	stored := proto.CloneOf(n.view().Client("default", c.id))
+	require.True(t, stored.GetSectorApart())
+
+	stored.SectorApart = false // as an earlier release has stored it
+	n.MustPropose(t, &command.PutClient{Client: stored, Expect: stored.GetGeneration()})
+	for _, step := range []struct {
+		uri     string
+		isApart bool
+	}{{"https://app.example/other", false}, {"https://bank.example/cb", true}} {
+		resp := n.sendMetadata(t, "PUT", c.path, c.token, `{"client_id":"`+c.id+`","redirect_uris":["`+step.uri+`"],"subject_type":"pairwise"}`)
+		require.Equal(t, 200, resp.status, resp.text)
+		c.token, _ = resp.json["registration_access_token"].(string)
+		assert.Equal(t, step.isApart, n.view().Client("default", c.id).GetSectorApart(), step.uri)
 	}
 }

@@ -152,6 +152,7 @@ var kinds = []*kind{
 		references:   []reference{mappedRoles},
 		storedSecret: func(response object) string { return secretIf(response["confidential"] == true, "client_secret") },
 		addresses:    []string{"issuer", "signals.poll_url", "signals.issuer", "ca_certificates"},
+		textMember:   "bound_claims",
 	},
 	{
 		name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers",

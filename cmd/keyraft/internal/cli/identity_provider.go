@@ -50,6 +50,8 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			f.String("metadata", "", "SAML metadata: its https address, or a file (metadata)")
 			f.StringArray("claim", nil, "REMOTE=LOCAL (claim_mapping)")
 			f.StringArray("role", nil, "REMOTE=ROLE (role_mapping)")
+			f.Bool("roles-by-name", false, rolesByNameHelp)
+			f.StringArray("bound-claim", nil, boundClaimHelp)
 			f.Bool("recheck-disables", false, "disable a user whom the provider refuses without a known cause (recheck_disables)")
 			addSignalFlags(cmd)
 			addTLSFlags(cmd)
@@ -58,6 +60,9 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 		more: func(cmd *cobra.Command, members map[string]any) error {
 			entity, _ := members["issuer"].(string)
 			if err := setMetadataField(cmd, entity, members); err != nil {
+				return err
+			}
+			if err := boundClaims(cmd, members); err != nil {
 				return err
 			}
 			if err := setSignalFields(cmd, members); err != nil {
@@ -72,7 +77,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			return setTypedFields(cmd, members, map[string]string{
 				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email",
 				"trust-auth-time": "trust_auth_time", "make-developers": "make_developers", "keep-accounts": "keep_accounts", "enabled": "enabled",
-				"make-partners":      "make_partners",
+				"make-partners": "make_partners", "roles-by-name": "roles_by_name",
 				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping", "recheck-disables": "recheck_disables",
 			})
 		},

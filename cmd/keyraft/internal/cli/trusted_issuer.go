@@ -58,6 +58,13 @@ func newAssignSubjectCommand(dial dialer) *cobra.Command {
 	}
 }
 
+// The help of flags that identity providers have too.
+const (
+	boundClaimHelp = "NAME=VALUE: require this claim value; * matches any text; repeat a NAME to allow several values; " +
+		"in an update, NAME= removes the condition (bound_claims)"
+	rolesByNameHelp = "let each of its roles give the role of that name, except admin (roles_by_name)"
+)
+
 func addIssuerFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.String("jwks-file", "", "file with its JWK set (jwks)")
@@ -66,8 +73,9 @@ func addIssuerFlags(cmd *cobra.Command) {
 	f.String("bearer-token-file", "", "file with a token for fetching its public keys, which is stored sealed; an empty file removes it (bearer_token)")
 	f.StringSlice("claim", nil, "REMOTE=LOCAL: copy a claim from the issuer's tokens into Keyraft's tokens (claim_mapping)")
 	f.String("metadata", "", "SAML metadata of the issuer: its https address, or a file (metadata)")
-	f.StringArray("bound-claim", nil, "NAME=VALUE: require this claim value; * matches any text; repeat a NAME to allow several values; in an update, NAME= removes the condition (bound_claims)")
+	f.StringArray("bound-claim", nil, boundClaimHelp)
 	f.StringSlice("role", nil, "REMOTE=LOCAL: map a role of the issuer to a local role (role_mapping)")
+	f.Bool("roles-by-name", false, rolesByNameHelp)
 	f.Bool("map-to-user", false, "treat subjects as user names in the tenant (map_to_user)")
 	f.Bool("token-exchange", false, "accept the issuer's tokens for token exchange (token_exchange)")
 	f.Bool("one-time", false, "accept each JWT only once; a JWT then needs a jti (one_time)")
@@ -94,7 +102,7 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 
 	typed := map[string]string{
 		"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled",
-		"bearer-token-file": "bearer_token",
+		"bearer-token-file": "bearer_token", "roles-by-name": "roles_by_name",
 	}
 	if err := setTypedFields(cmd, members, typed); err != nil {
 		return err

@@ -6,7 +6,7 @@ import type { components } from '../api/schema'
 import { BinLink } from '../parts/bin'
 import { Check } from '../parts/check'
 import { useForm } from '../parts/form'
-import { idOf, pairsOf, pairsToText } from '../parts/mapping'
+import { boundOf, boundToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
 import { Copyable, fewRows, Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
@@ -208,6 +208,8 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     keep_accounts: false,
     roles_claim: now.roles_claim ?? '',
     role_mapping: now.role_mapping ?? [],
+    roles_by_name: now.roles_by_name ?? false,
+    bound_claims: boundToText(now.bound_claims),
     claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
@@ -223,6 +225,8 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     link_email: v.link_email,
     trust_auth_time: v.trust_auth_time,
     role_mapping: v.role_mapping,
+    roles_by_name: v.roles_by_name,
+    bound_claims: boundOf(v.bound_claims, now.bound_claims) as typeof now.bound_claims,
     claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }),
     ...(v.roles_claim && { roles_claim: v.roles_claim }),
@@ -307,6 +311,14 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
         </Section>
         <Section title={t('providers.accounts')}>
           <Stack>
+            <Textarea
+              label={t('issuers.bound')}
+              description={t('issuers.bound_help')}
+              placeholder="hd = acme.example"
+              autosize
+              minRows={2}
+              {...form.text('bound_claims')}
+            />
             <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
             <Checkbox label={t('providers.make_developers')} disabled={!v.provision} {...form.flag('make_developers')} />
             <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
@@ -315,6 +327,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
             {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
             <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
             <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
+            <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
             <Textarea
               label={t('stores.claims')}
               description={t('stores.mapping_help')}

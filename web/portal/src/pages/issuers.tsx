@@ -157,6 +157,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
     max_lifetime: now.max_lifetime ? String(now.max_lifetime) : '',
     roles_claim: now.roles_claim ?? '',
     role_mapping: now.role_mapping ?? [],
+    roles_by_name: now.roles_by_name ?? false,
     claim_mapping: pairsToText(now.claim_mapping),
     bound_claims: boundToText(now.bound_claims),
     name: now.name ?? '',
@@ -194,6 +195,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
       clients: v.clients,
       scopes: v.scopes,
       role_mapping: v.role_mapping,
+      roles_by_name: v.roles_by_name,
       claim_mapping: pairsOf(v.claim_mapping),
       bound_claims: boundOf(v.bound_claims, now.bound_claims) as Issuer['bound_claims'],
       client_mapping: clientRulesOf(v.client_mapping) as Issuer['client_mapping'],
@@ -333,6 +335,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
             />
             <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
             <RoleMappingInput label={t('issuers.roles')} {...form.pick('role_mapping')} />
+            <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
           </Stack>
         </Section>
         <Submit error={form.rest} busy={save.isPending} />

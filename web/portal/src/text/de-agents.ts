@@ -30,6 +30,7 @@ export const agents = {
   'agents.reason.direct': 'seit {time}',
   'agents.reason.parent': 'seit {time}, wegen des Agenten, der ihn gestartet hat',
   'agents.reason.owner': 'seit {time}, zusammen mit seinem Besitzer',
+  'agents.reason.paused': 'seit {time}, bis das Verzeichnis seinen Besitzer wieder findet',
   'agents.stop': 'Stoppen',
   'agents.stop_this': 'Diesen Agenten stoppen',
   'agents.stop_tree': 'Diesen Baum stoppen',

@@ -30,6 +30,7 @@ export const agents = {
   'agents.reason.direct': 'since {time}',
   'agents.reason.parent': 'since {time}, because of the agent that started it',
   'agents.reason.owner': 'since {time}, together with its owner',
+  'agents.reason.paused': 'since {time}, until the directory finds its owner again',
   'agents.stop': 'Stop',
   'agents.stop_this': 'Stop this agent',
   'agents.stop_tree': 'Stop this tree',

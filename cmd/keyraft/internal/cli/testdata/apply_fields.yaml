@@ -44,6 +44,7 @@ changes:
   public_docs: {public_docs: true, partners: true}
   grant_types: {grant_types: [client_credentials, password]}
   role_mapping: {roles_claim: roles, role_mapping: [{remote: a, local: other}]}
+  roles_by_name: {roles_claim: roles, roles_by_name: true}
   signals.client_id: &signals {signals: {delivery: poll, client_id: other, client_secret: other}}
   signals.delivery: *signals
   assertion_audience_token_endpoint: &asserting
