@@ -233,19 +233,12 @@ func (r *Registry) AssignApplication(ctx context.Context, v *state.View, tenant,
 	return err
 }
 
-// UntilNext tells RotateSecret to keep the previous secret valid until the next rotation.
-const UntilNext time.Duration = -1
-
 // RotateSecret generates and returns a new client secret. keep is how long the previous secret stays valid;
 // older secrets are dropped. A nonzero expect must match the client record's version.
 func (r *Registry) RotateSecret(
 	ctx context.Context, v *state.View, tenant, id string, keep time.Duration, expect uint64,
 ) (*Registered, error) {
-	change := SecretChange{Generate: true}
-	if keep != UntilNext {
-		change.Keep = &keep
-	}
-	return r.UpdateSecrets(ctx, v, tenant, id, change, expect)
+	return r.UpdateSecrets(ctx, v, tenant, id, SecretChange{Generate: true, Keep: &keep}, expect)
 }
 
 // AddSecret adds a client secret with the given expiry time (zero means never). If the client already has two

@@ -20,9 +20,16 @@ type SecretChange struct {
 	// and a new one has none.
 	ExpiresAt *int64
 	// Keep limits how long from now the previous secret stays valid. It never extends that time. With 0, the secret
-	// may have leaked, so the registration access token ends too, which came with it and can get a new one.
+	// may have leaked, so the registration access token ends too, which came with it and can get a new one. With nil, a secret that
+	// this change replaces ends after DefaultKeep.
 	Keep *time.Duration
 }
+
+// Values of SecretChange.Keep.
+const (
+	DefaultKeep               = 7 * 24 * time.Hour
+	UntilNext   time.Duration = -1 // the previous secret stays valid until the next rotation
+)
 
 // maxSecretEnd is the year 2200 in Unix seconds. A larger number was probably meant as milliseconds.
 const maxSecretEnd = 7_258_118_400
@@ -64,7 +71,7 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 	if err := change.check(c, c.GetAuthMethod(), r.nowUnix(v)); err != nil {
 		return "", err
 	}
-	if change.Keep != nil && *change.Keep <= 0 {
+	if change.Keep != nil && *change.Keep <= 0 && *change.Keep != UntilNext {
 		c.RegistrationToken = nil
 	}
 	if !hasSecret(c.GetAuthMethod()) {
@@ -89,7 +96,10 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 		return "", errSecretEnd
 	}
 
-	if change.Keep != nil && len(c.GetSecrets()) > 1 {
+	if change.Keep == nil && current != before {
+		change.Keep = new(DefaultKeep)
+	}
+	if change.Keep != nil && *change.Keep != UntilNext && len(c.GetSecrets()) > 1 {
 		if end := now + change.Keep.Milliseconds(); end <= now {
 			c.Secrets = c.GetSecrets()[:1]
 		} else if !hasExpired(c.GetSecrets()[1], end) {

@@ -5,10 +5,11 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// This part of a roleReview ends the tokens that a client has for itself, when it can no longer get one of their scopes.
+// This part of a roleReview ends the access tokens of a client when it can no longer get one of their scopes.
 
 // compareChangedScopes compares the clients that may have had one of r.changed.
 func (r *roleReview) compareChangedScopes() {
@@ -52,9 +53,47 @@ func (r *roleReview) listPossibleScopes(c *state.Client, others []string) []stri
 
 // compareOwnScopes ends a client's own tokens with those of the scopes that it could get before the command, and cannot now.
 func (r *roleReview) compareOwnScopes(old, next *state.Client, scopes []string) {
-	if old.NeedsRolesForItself() || next.NeedsRolesForItself() {
+	if old.NeedsRolesForItself() || next.NeedsRolesForItself() || r.Counters().Level >= 2 {
 		r.endOwnTokens(next, without(scopes, r.findDenied(r.before, old, scopes)))
 	}
+}
+
+// compareGivenScopes compares the clients to which an administrator has given a scope, if that is gone or includes fewer others.
+func (r *roleReview) compareGivenScopes(name string) {
+	old, next := r.before.Scope(r.tenant, name), r.Scope(r.tenant, name)
+	if r.Counters().Level < 2 || old == nil || next != nil && len(without(old.GetIncludes(), next.GetIncludes())) == 0 {
+		return
+	}
+	r.eachClientIn(r.LookUp(r.tenant, state.OtherClientsByScope, r.withIncluding(r.tenant, []string{name})...), func(c *state.Client) {
+		r.compareOwnScopes(c, c, r.listPossibleScopes(c, nil))
+	})
+}
+
+// compareScopesForUsers ends the access tokens that a client has for users with a scope that it has lost.
+func (r *roleReview) compareScopesForUsers(old, next *state.Client) {
+	if r.Counters().Level < 2 || slices.Equal(old.GetGrantTypes(), []string{string(oauth.GrantClientCredentials)}) {
+		return
+	}
+
+	had := r.listPossibleScopes(old, nil)
+	holder := policy.ForClient(&r.View, r.Tenant(r.tenant), next)
+	lost := without(had, r.WithIncluded(r.tenant, holder.AppendScopes(nil)))
+	if len(next.GetScopes()) == 0 { // a client without a list may ask for these
+		lost = slices.DeleteFunc(lost, oauth.IsStandardScope)
+	}
+
+	if slices.ContainsFunc(lost, oauth.IsStandardScope) || len(lost) > 0 && r.predatesLevel2(next) { // tokens have no markers for those
+		r.otherMarkers = append(r.otherMarkers, state.AdmissionMarker(next.GetId()))
+		return
+	}
+	r.otherMarkers = appendMarkers(r.otherMarkers, state.UsersOfClient(next.GetId()), needsOf(nil, lost))
+}
+
+// predatesLevel2 reports whether a client may have access tokens from a node of feature level 1, which marks fewer scopes in them.
+func (s step) predatesLevel2(c *state.Client) bool {
+	at := s.Cluster().GetLevel2At()
+	lastExpiry := state.RevocationExpiry(at/1000, state.LongestAccessLifetime(s.Tenant(c.GetTenant()), c))
+	return at != 0 && c.GetCreatedAt() <= at && !s.hasExpired(lastExpiry)
 }
 
 // passLossesOn ends the own tokens of the clients whose application has lost a scope with its owner's role.
@@ -72,7 +111,8 @@ func (r *roleReview) passLossesOn() {
 func (r *roleReview) endOwnTokens(c *state.Client, scopes []string) {
 	lost := r.findDenied(&r.View, c, scopes)
 	r.otherMarkers = appendMarkers(r.otherMarkers, c.GetId(), needsOf(nil, lost))
-	if len(lost) > 0 && !r.hasExpired(c.GetUnmarkedUntil()) {
+	hasUnmarked := !r.hasExpired(c.GetUnmarkedUntil()) || !c.NeedsRolesForItself() && r.predatesLevel2(c)
+	if len(lost) > 0 && hasUnmarked {
 		r.unmarked = append(r.unmarked, c.GetId())
 	}
 }

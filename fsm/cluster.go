@@ -74,6 +74,12 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
 	if uint64(c.GetLevel()) < s.Counters().Level {
 		return reject(command.Invalid)
 	}
+
+	if cluster := s.Cluster(); cluster != nil && s.Counters().Level < 2 && c.GetLevel() >= 2 {
+		cluster = cloneOf(cluster)
+		cluster.Level2At = s.now
+		s.PutCluster(cluster)
+	}
 	s.SetLevel(c.GetLevel())
 	return command.Result{}
 }

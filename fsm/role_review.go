@@ -138,11 +138,13 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) {
 		}
 		r.compareScope(c.GetScope().GetName())
 		r.compareIncludes(c.GetScope().GetName())
+		r.compareGivenScopes(c.GetScope().GetName())
 	case *command.DeleteScope:
 		old := r.before.Scope(r.tenant, c.GetName())
 		r.api = old.GetApi()
 		r.compareScope(c.GetName())
 		r.compareIncludes(c.GetName())
+		r.compareGivenScopes(c.GetName())
 	case *command.DeleteRole:
 		r.compareDeletedRole(c.GetName())
 	case *command.PutGroup:
@@ -361,6 +363,9 @@ func (r *roleReview) compareOwner(change state.OwnerChange) {
 		r.compareClient(change.ClientBefore, client)
 		r.compareAdmission(change.ClientBefore, client)
 		r.compareOwnScopes(change.ClientBefore, client, r.listPossibleScopes(change.ClientBefore, nil))
+		if !slices.Equal(change.ClientBefore.GetScopes(), client.GetScopes()) {
+			r.compareScopesForUsers(change.ClientBefore, client)
+		}
 	}
 	r.compareUser(change.Before, next)
 	r.noteTeamDeparturesOf(change.Before, next)

@@ -145,6 +145,9 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) command.Resu
 		l.ClaimedUntil = s.now
 	}
 	l.RefreshToken = cmp.Or(c.GetRefreshToken(), l.GetRefreshToken()) // the provider has replaced it, whatever has failed since
+	if c.GetDropToken() {
+		l.RefreshToken = ""
+	}
 	l.Renewed = c.GetRenewed()
 	l.Round++
 	s.PutProviderLogin(l)

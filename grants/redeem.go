@@ -65,7 +65,7 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		return p.checkPresentedRefreshToken(ctx, x)
 	}
 
-	if portalRecheckInterval(x) > 0 && !x.in.inOutage { // or signing in again with the browser's session would avoid the recheck
+	if rechecksNewGrant(x) && !x.in.inOutage {
 		if err := p.cfg.Recheck(ctx, x.in.View, d.Authorization); err != nil {
 			return err
 		}
@@ -94,7 +94,22 @@ func (p *Pipeline) checkPresentedRefreshToken(ctx context.Context, x *tokenReque
 	if err := p.checkRefreshToken(ctx, x.in.View, x); err != nil || x.in.inOutage || a.GetProvider() == "" {
 		return err
 	}
+
+	if a.GetProviderLogin() == "" && a.GetConfirmedAt() == 0 { // nothing tells more exactly when she signed in
+		a = proto.CloneOf(a)
+		a.ConfirmedAt = x.out.Rotated.family.GetCreatedAt() / 1000
+	}
 	return p.cfg.Recheck(ctx, x.in.View, a)
+}
+
+// rechecksNewGrant reports whether a new grant needs its login confirmed, as a refresh does. Otherwise signing in again with the
+// browser's session would avoid the recheck. With a provider whose every recheck must succeed, only the portal is worth that risk.
+func rechecksNewGrant(x *tokenRequest) bool {
+	a := x.out.Authorization
+	if x.in.View.IdentityProviderByID(x.in.Tenant.GetId(), a.GetProvider()).GetMaxUnconfirmed() > 0 {
+		return a.GetProviderLogin() != ""
+	}
+	return portalRecheckInterval(x) > 0
 }
 
 // portalRecheckInterval returns the recheck_after of the user's identity provider if the request is the portal's, and otherwise 0.

@@ -45,7 +45,7 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 		entries = x.markUser(d.user, d.Subject, named)
 	case in.assertedUser != nil:
 		entries = x.markUser(in.assertedUser, state.Workloads, named)
-	case d.Scope != "" && in.Client.NeedsRolesForItself():
+	case d.Scope != "":
 		entries = p.markClient(in.Client.GetId(), d.Scope)
 	}
 	for _, l := range named.OfClients {
@@ -68,6 +68,9 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 		entries = append(slices.Clip(entries), ofKeys...)
 	}
 
+	if d.user != nil || in.assertedUser != nil {
+		entries = append(entries, p.markScopesOfClient(x, verify.MaxDerivedFrom-len(entries)-len(d.DerivedFrom))...)
+	}
 	if len(entries) > verify.MaxDerivedFrom {
 		return oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
 	}
@@ -170,7 +173,7 @@ func (x *tokenRequest) narrowScopeAt(caller *policy.Caller, audience string) err
 	return nil
 }
 
-// markClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The
+// markClient returns the entries of a token without a user. It names every scope, since the holder may lose each. The
 // caller must not modify the result.
 func (p *Pipeline) markClient(holder, scope string) []string {
 	entries, ok := p.clientMarkers.Load(clientScope{holder, scope})
@@ -178,12 +181,28 @@ func (p *Pipeline) markClient(holder, scope string) []string {
 		return entries
 	}
 	var needs []state.Need
-	for item := range strings.FieldsSeq(scope) {
+	for _, item := range slices.Sorted(strings.FieldsSeq(scope)) { // or requests that differ only in their order would share no token
 		needs = append(needs, state.NeedOfScope(item))
 	}
 	entries = slices.Clip(appendNeeds(nil, holder, needs))
 	p.clientMarkers.Store(clientScope{strings.Clone(holder), strings.Clone(scope)}, entries)
 	return entries
+}
+
+// markScopesOfClient returns the entries by which a user's token ends when its client loses a scope. The standard scopes have none,
+// to keep tokens small: their loss ends the tokens of all the client's users. One entry stands for all if more would exceed room,
+// or shorten a chain of exchanges.
+func (p *Pipeline) markScopesOfClient(x *tokenRequest, room int) []string {
+	scopes := slices.DeleteFunc(strings.Fields(x.out.Scope), oauth.IsStandardScope)
+	if len(scopes) == 0 {
+		return nil
+	}
+
+	holder := state.UsersOfClient(x.in.Client.GetId())
+	if len(scopes) > room || len(x.out.parents) > 0 {
+		return []string{markerEntry(state.AnyNeed.MarkerOf(holder))}
+	}
+	return p.markClient(holder, strings.Join(scopes, " "))
 }
 
 // markUser returns the entries of a token whose subject has the roles of user.

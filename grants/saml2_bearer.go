@@ -210,6 +210,7 @@ func continueSession(own *federation.OwnAssertion, out *Decision) {
 	a.Factors = s.GetFactors()
 	a.Provider = s.GetIdentityProvider()
 	a.ProviderLogin = s.GetProviderLogin()
+	a.ConfirmedAt = s.GetConfirmedAt()
 	out.head = own.Head
 	out.markers = append(out.markers, state.ServiceProviderMarker(own.Application))
 }

@@ -44,6 +44,9 @@ func (s *Sessions) storeLogin(
 	row.UserAgent = a.UserAgent
 	row.Address = a.Address
 	a.recordProvider(row)
+	if a.Provider != "" && a.ProviderLogin == "" && v.Counters().Level >= 2 {
+		row.ConfirmedAt = now
+	}
 
 	put := &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration(), Pending: a.Pending}
 	result, err := s.cfg.Propose(ctx, put)

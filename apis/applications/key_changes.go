@@ -248,7 +248,7 @@ func (s *Service) replaceSecret(ctx context.Context, v *state.View, dev *Develop
 const maxSecretLifetime = 10 * 365 * 24 * time.Hour
 
 // AddSecret adds a client secret to an application key, so that the secret can be rotated without downtime.
-// life is the new secret's lifetime; 0 means that it never expires. Unless keep is nil, the previous secret ends after it.
+// life is the new secret's lifetime; 0 means that it never expires. keep is as in clients.SecretChange.
 func (s *Service) AddSecret(
 	ctx context.Context, v *state.View, dev *Developer, application, id string, life time.Duration, keep *time.Duration,
 ) (*Key, error) {
@@ -445,6 +445,9 @@ func (s *Service) DeleteKey(
 
 	if !dev.Admin && isMappedByAdmin(k) {
 		return nil, errPlacedByAdmin(k.GetConsumerKey())
+	}
+	if err := checkNotDisabled(v, k); err != nil && !dev.Admin {
+		return nil, err
 	}
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister {
 		return nil, &Refused{CodeInProgress, "the key is being created; wait until that succeeds or fails"}

@@ -37,7 +37,16 @@ func errPlacedByAdmin(client string) error {
 
 func isMappedByAdmin(k *state.ApplicationKey) bool { return k.GetMapped() && k.EndsWithSuspension() }
 
-// checkNothingPlacedByAdmin returns an error if deleting the application would release such a client.
+// checkNotDisabled keeps a developer from deleting a key whose client is disabled, since she could then create it anew. k may be nil.
+func checkNotDisabled(v *state.View, k *state.ApplicationKey) error {
+	if k == nil || !builtInClient(v, k).GetDisabled() {
+		return nil
+	}
+	const text = "an administrator has disabled the client %q, so only an administrator can delete or replace its key; ask one to enable it"
+	return &Refused{CodeForbidden, fmt.Sprintf(text, k.GetConsumerKey())}
+}
+
+// checkNothingPlacedByAdmin returns an error if deleting the application would release such a client, or delete a disabled one.
 func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	if at := slices.IndexFunc(keys, isMappedByAdmin); at >= 0 {
@@ -45,6 +54,11 @@ func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
 	}
 	if err != nil {
 		return err
+	}
+	for _, k := range keys {
+		if err := checkNotDisabled(v, k); err != nil {
+			return err
+		}
 	}
 
 	assigned, err := v.ClientsAssignedTo(app.GetTenant(), app.GetId())

@@ -625,7 +625,7 @@ paths:
       operationId: addApplicationSecret
       tags: [Applications]
       summary: Add a secret and keep the previous secret valid
-      description: As for a client, the previous secret stays valid for `keep`, or else until the next rotation.
+      description: As for a client, the previous secret stays valid for `keep`, or else for seven days.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:

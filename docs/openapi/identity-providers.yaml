@@ -448,7 +448,8 @@ components:
           claim_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}}
         client_secret: {type: string, format: password, writeOnly: true, description: 'Never returned. If omitted, the stored secret is kept. Send it again when the issuer changes'}
         confidential: {type: boolean, description: Read-only. True if a client secret is stored. An update ignores it}
-        recheck_after: {description: 'A duration, in seconds or such as `15m`, after which a refresh asks the provider again. 0 or omitted means never'}
+        recheck_after: {description: 'A duration, in seconds or such as `15m`, after which a refresh asks the provider again. Defaults to 15 minutes with OpenID Connect, and 0 means never'}
+        max_unconfirmed: {description: 'A duration for which a login lasts that the provider cannot confirm. Defaults to 24 hours. From 24 hours on, it spares the users whose leaving SCIM or signals would report. With 0, every recheck must succeed, and without rechecks there is no limit'}
         keep_accounts: {type: boolean, writeOnly: true, description: 'When issuer, kind or subject_claim changes, confirms that the users are the same and keep their accounts'}
         created_at: {$ref: 'common.yaml#/x-properties/read-only'}
     IdentityProvider:
@@ -458,6 +459,7 @@ components:
         <<: *identity-provider-fields
         confidential: {type: boolean, description: True if a client secret is stored}
         recheck_after: {type: integer, format: int64, description: Seconds after which a refresh asks the provider again}
+        max_unconfirmed: {type: integer, format: int64, description: Seconds for which a login lasts that the provider cannot confirm}
         created_at: {type: integer, format: int64}
     IdentityProviderList:
       type: object

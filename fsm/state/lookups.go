@@ -30,7 +30,7 @@ const (
 	ClientsByGroup           Lookup = "client has group"
 	ClientsByApplication     Lookup = "client app"  // also child agents, and the copies that other tenants share
 	ClientsByScope           Lookup = "client asks" // only those for which NeedsRolesForItself is true
-	otherClientsByScope      Lookup = "client given"
+	OtherClientsByScope      Lookup = "client given"
 	clientsByClaimScope      Lookup = "client claims"
 	clientsByAudience        Lookup = "client audience"
 	clientsByDefaultAudience Lookup = "client default"
@@ -135,7 +135,7 @@ func (c *Client) listNames(add func(by Lookup, names ...string)) {
 	if c.NeedsRolesForItself() {
 		add(ClientsByScope, c.GetScopes()...)
 	} else {
-		add(otherClientsByScope, c.GetScopes()...)
+		add(OtherClientsByScope, c.GetScopes()...)
 	}
 	for _, rule := range c.GetClaimRules() {
 		add(clientsByClaimScope, ifSet(rule.GetScope())...)

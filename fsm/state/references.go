@@ -290,7 +290,7 @@ func (r Rules) IsLeftOver(target Ref) (bool, error) {
 	case RefGroup:
 		return r.isIn(target.Name, ClientsByGroup, UsersByGroup)
 	}
-	return r.isIn(target.Name, ClientsByScope, otherClientsByScope)
+	return r.isIn(target.Name, ClientsByScope, OtherClientsByScope)
 }
 
 // RefuseLeftOver returns a *MissingError for the field if IsLeftOver is true. Any other error is a failed read.

@@ -36,7 +36,7 @@ const (
 func NeedOfAll(list string) Need { return Need("all " + list) }
 
 // MarkerOf returns the marker of what a holder has by this need. The holder is a user's sub, a client's ID, Workloads, or the
-// result of APIKeySubject.
+// result of APIKeySubject or UsersOfClient.
 func (n Need) MarkerOf(holder string) string { return SourceMarker("", "need of "+holder, string(n)) }
 
 // Workloads is the holder of all tokens whose roles a trusted issuer has asserted.
@@ -45,6 +45,9 @@ const Workloads = ""
 // APIKeySubject returns the sub of the tokens that are exchanged from an application's API keys. No other issuer's subject
 // may look like that.
 func APIKeySubject(application string) string { return "apikey:" + application }
+
+// UsersOfClient returns the holder of the tokens that a client has for users and workloads. They need the client to keep their scopes.
+func UsersOfClient(client string) string { return "users of " + client }
 
 // Markers that the tokens of all users and workloads share.
 const (
@@ -146,7 +149,7 @@ func (b *Batch) noteClientAsOwner(old, c *Client) {
 
 	dropped := func(scope string) bool { return !slices.Contains(c.GetScopes(), scope) }
 	narrowed := old.TakesSubscribedScopes() && !c.TakesSubscribedScopes()
-	dropsScope := narrowed || old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), dropped)
+	dropsScope := narrowed || (old.NeedsRolesForItself() || b.Counters().Level >= 2) && slices.ContainsFunc(old.GetScopes(), dropped)
 
 	mayLose := losesMemberships || !keepsStanding || dropsScope || AllowsLess(old.GetOnlyRoles(), c.GetOnlyRoles())
 	if old != nil && (mayLose || old.GetDisabled() != c.GetDisabled()) {

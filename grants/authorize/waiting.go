@@ -116,5 +116,6 @@ func (e *Engine) newAuthorization(
 	a.SkippedConsent = client.SkipsConsent() && r.GetConsentedAt() == 0
 	a.Provider = login.Session.GetIdentityProvider()
 	a.ProviderLogin = login.Session.GetProviderLogin()
+	a.ConfirmedAt = login.Session.GetConfirmedAt()
 	return a, nil
 }

@@ -58,6 +58,7 @@ type providerBody struct {
 	Signals         *signals.Settings `json:"signals,omitempty" store:"-"`
 	RecheckAfter    json.RawMessage   `json:"recheck_after,omitempty" store:"-"`
 	RecheckDisables bool              `json:"recheck_disables,omitempty" store:"RecheckDisables"`
+	MaxUnconfirmed  json.RawMessage   `json:"max_unconfirmed,omitempty" store:"-"`
 
 	record *state.IdentityProvider // built from the fields during validation
 }
@@ -146,15 +147,9 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	}
 	in.record = p
 
-	recheck, err := decodeDuration("recheck_after", in.RecheckAfter, 0)
-	if err != nil {
+	if err := r.setConfirmation(in, old, p); err != nil {
 		return err
 	}
-	if recheck%time.Second != 0 || recheck > maxSeconds*time.Second {
-		return invalidField("recheck_after", durationForm)
-	}
-	p.RecheckAfter = int64(recheck / time.Second)
-
 	if p.RolesByName, err = r.decideRolesByName(in.RolesByName, old, p); err != nil {
 		return err
 	}
@@ -181,6 +176,38 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	return a.Federation.SetClientSecret(r.ctx, r.view, old, p, in.ClientSecret)
 }
 
+// setConfirmation sets recheck_after and max_unconfirmed in p, which replaces old. Both default to 0 at feature level 1.
+func (r *request) setConfirmation(in *providerBody, old, p *state.IdentityProvider) (err error) {
+	var recheck, unconfirmed int64
+	if r.view.Counters().Level >= 2 {
+		unconfirmed = federation.DefaultMaxUnconfirmed
+		if p.GetKind() == federation.KindOIDC {
+			recheck = federation.DefaultRecheckAfter
+		}
+	}
+
+	if p.RecheckAfter, err = decodeSeconds("recheck_after", in.RecheckAfter, recheck); err != nil {
+		return err
+	}
+	if becomesSAML := p.GetKind() == federation.KindSAML && old.GetKind() == federation.KindOIDC; becomesSAML {
+		p.RecheckAfter = 0
+	}
+	p.MaxUnconfirmed, err = decodeSeconds("max_unconfirmed", in.MaxUnconfirmed, unconfirmed)
+	return err
+}
+
+// decodeSeconds is decodeDuration for whole seconds.
+func decodeSeconds(field string, raw json.RawMessage, preset int64) (int64, error) {
+	d, err := decodeDuration(field, raw, time.Duration(preset)*time.Second)
+	if err != nil {
+		return 0, err
+	}
+	if d%time.Second != 0 || d > maxSeconds*time.Second {
+		return 0, invalidField(field, durationForm)
+	}
+	return int64(d / time.Second), nil
+}
+
 func providerBodyOf(p *state.IdentityProvider) providerBody {
 	b := providerFields.ToBody(p)
 	b.Metadata = p.GetMetadataUri()
@@ -189,7 +216,8 @@ func providerBodyOf(p *state.IdentityProvider) providerBody {
 	b.Settings = servertls.SettingsOf(p.GetTls())
 	b.PrivateKey = servertls.HideSecret(p.GetPrivateKey())
 	b.Signals = signals.SettingsOf(p.GetSignals())
-	if p.GetRecheckAfter() != 0 {
+	b.MaxUnconfirmed = strconv.AppendInt(nil, p.GetMaxUnconfirmed(), 10)
+	if p.GetKind() == federation.KindOIDC {
 		b.RecheckAfter = strconv.AppendInt(nil, p.GetRecheckAfter(), 10)
 	}
 	if len(p.GetMetadata()) > 0 {

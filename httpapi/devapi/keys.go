@@ -421,7 +421,7 @@ func (a *api) listSecrets(r *request) error {
 func (a *api) addSecret(r *request) error {
 	in := new(struct {
 		ExpiresIn uint32           `json:"expires_in"` // seconds; 0: never
-		Keep      *clients.Seconds `json:"keep"`       // for the previous secret; nil: until the next rotation
+		Keep      *clients.Seconds `json:"keep"`       // for the previous secret; nil: clients.DefaultKeep
 	})
 	if len(r.PostBody()) > 0 {
 		if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
@@ -436,6 +436,11 @@ func (a *api) addSecret(r *request) error {
 	key, err := a.Applications.AddSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), life, keep)
 	if err != nil {
 		return err
+	}
+
+	if keep == nil {
+		end := time.UnixMilli(key.GetSecretReplacedAt()).Add(clients.DefaultKeep).UTC().Format(time.RFC3339)
+		key.Warnings = append(key.Warnings, "the previous secret stops working at "+end+" at the latest; deploy the new one before then")
 	}
 	return a.writeKey(r, fasthttp.StatusCreated, key)
 }

@@ -89,10 +89,15 @@ func (p *pages) handleProviderLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	return x.beginProviderLogin(r, x.form.Get("provider"), x.form.Get("flow"), false)
+}
+
+// beginProviderLogin sends the browser to a provider. flow is r in its encrypted form.
+func (x *pageRequest) beginProviderLogin(r *state.AuthorizationRequest, provider, flow string, isRepeated bool) error {
 	pageLimitsAge := r.GetPage() != "" && r.GetMaxAge() > 0
-	redirect, err := p.Federation.BeginLogin(x.ctx, x.view, x.tenant, x.form.Get("provider"), x.form.Get("flow"), federation.LoginOptions{
+	redirect, err := x.p.Federation.BeginLogin(x.ctx, x.view, x.tenant, provider, flow, federation.LoginOptions{
 		Client: r.GetClientId(), Hint: r.GetLoginHint(), MaxAge: r.GetMaxAge(), Choose: slices.Contains(r.GetPrompt(), "select_account"),
-		Fresh: slices.Contains(r.GetPrompt(), "login") || r.GetMaxAge() == 0 || pageLimitsAge,
+		Fresh: slices.Contains(r.GetPrompt(), "login") || r.GetMaxAge() == 0 || pageLimitsAge, IsRepeated: isRepeated,
 	})
 	if errors.Is(err, oauth.TemporarilyUnavailable) {
 		x.noteRefusal(err)
@@ -128,7 +133,7 @@ func (p *pages) handleCallback(x *pageRequest) error {
 	cookie := stateCookie(id)
 	a, err := p.Federation.FinishOIDCLogin(x.ctx, x.view, x.tenant, x.readCookie(cookie), federation.Callback{
 		Provider: httpapi.PathParam(x.RequestCtx, "provider"), State: id,
-		Code: x.form.Get("code"), Issuer: x.form.Get("iss"), Error: x.form.Get("error"),
+		Code: x.form.Get("code"), Issuer: x.form.Get("iss"), Error: x.form.Get("error"), Description: x.form.Get("error_description"),
 	})
 	return x.finishExternalLogin(cookie, a, err)
 }
@@ -145,8 +150,8 @@ func (p *pages) consumeSAML(x *pageRequest) error {
 // external identity provider. The arguments a and err are the result of the login there. cookie names the
 // cookie that held the login state, which is now deleted.
 func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalLogin, err error) error {
-	denied := errors.Is(err, federation.ErrDenied)
-	if err != nil && !denied {
+	denied, repeats := errors.Is(err, federation.ErrDenied), errors.Is(err, federation.ErrRepeat)
+	if err != nil && !denied && !repeats {
 		return err
 	}
 
@@ -166,6 +171,9 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	}
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 	x.noteClient(r)
+	if repeats {
+		return x.beginProviderLogin(r, a.Provider.GetName(), a.Flow, true)
+	}
 	if denied {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.denied")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/apis/applications"
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -321,7 +322,7 @@ func AddSecret(r *DeveloperRequest) error {
 		return access.ConflictError("conflict", "", "the key has %d secrets; revoke one first", limit)
 	}
 
-	key, err := r.Applications.AddSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, life, nil)
+	key, err := r.Applications.AddSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, life, new(clients.UntilNext))
 	if err != nil {
 		return err
 	}

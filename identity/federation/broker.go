@@ -70,8 +70,9 @@ type Broker struct {
 	cfg       Config
 	documents documentCache
 	keySets   verify.RemoteSets
-	rechecks  *fairshare.Queue              // by provider ID
-	failures  bounded.Map[string, *failure] // of the last login, by provider ID
+	rechecks  *fairshare.Queue               // by provider ID
+	failures  bounded.Map[string, *failure]  // of the last login, by provider ID
+	silences  bounded.Map[string, time.Time] // when a recheck last got no answer, by provider ID
 	// missingRoles has the roles_claim that the last login has lacked, by provider ID.
 	missingRoles bounded.Map[string, string]
 }
@@ -133,6 +134,8 @@ type LoginOptions struct {
 	MaxAge int64  // maximum authentication age in seconds; negative: any
 	Choose bool   // let the user select an account
 	Link   string // ID of the user who is linking an external account; "" for a normal login
+	// IsRepeated says that the provider has refused the first attempt with ErrRepeat.
+	IsRepeated bool
 }
 
 // loginState is the encrypted state that a browser carries during a login or logout at a provider.
@@ -144,6 +147,7 @@ type loginState struct {
 	Verifier string `json:"v,omitempty"` // PKCE (RFC 7636)
 	Flow     string `json:"f"`           // the flow to resume afterwards, sealed separately
 	Link     string `json:"l,omitempty"` // see LoginOptions.Link
+	Offline  bool   `json:"a,omitempty"` // offline_access was added to the provider's scope
 	Ends     int64  `json:"e"`
 	Epoch    uint64 `json:"o,omitempty"` // at the start; a restore gives Head and Index another meaning
 	Head     uint64 `json:"h,omitempty"` // of the event log at the start

@@ -53,8 +53,10 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		return nil, "", l.rejectResponse(p, fmt.Errorf("its name for the user or the session is longer than %d bytes", maxSubject))
 	}
 	if p.GetKind() != KindOIDC {
-		user, err = l.ResolveUser(ctx, v, a)
-		return user, "", err
+		if user, err = l.ResolveUser(ctx, v, a); err != nil {
+			return user, "", err
+		}
+		return user, "", l.limitSession(v, a, user)
 	}
 
 	if v, err = l.welcomeBack(ctx, v, a); err != nil {
@@ -73,8 +75,13 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		if login.RefreshToken, err = l.sealRefreshToken(v, p, login, a.issued); err != nil {
 			return nil, "", err
 		}
-		if login.RefreshUntil = a.issued.refreshUntil(l.nowSeconds(v)); login.GetRefreshToken() == "" {
+		if login.RefreshUntil = a.issued.refreshUntil(l.nowSeconds(v)); login.GetRefreshToken() == "" && isStrict(p) {
 			l.reportFailure(p, errNoRefreshToken)
+		}
+	}
+	if login.GetRefreshToken() == "" {
+		if err := l.limitSession(v, a, user); err != nil {
+			return nil, "", err
 		}
 	}
 

@@ -40,6 +40,7 @@ type discovery struct {
 	JWKS          string   `json:"jwks_uri"`
 	Userinfo      string   `json:"userinfo_endpoint"`
 	EndSession    string   `json:"end_session_endpoint"`
+	Scopes        []string `json:"scopes_supported"`
 	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 	SendsIss      bool     `json:"authorization_response_iss_parameter_supported"` // RFC 9207
 	// MutualTLS holds the endpoints for a client with a certificate (RFC 8705 §5).
@@ -135,6 +136,9 @@ func (l *Broker) beginOIDCLogin(
 	query.Set("max_age", strconv.FormatInt(age, 10)) // obliges the provider to send auth_time
 
 	u.RawQuery = query.Encode()
+	if opts.Link == "" && !opts.IsRepeated {
+		k.Offline = l.askForRefreshToken(ctx, p, d, u)
+	}
 	return &Redirect{URL: u.String()}, nil
 }
 
@@ -154,7 +158,7 @@ func scopeOf(p *state.IdentityProvider) string {
 }
 
 // Callback holds the parameters of an OpenID Connect provider's authorization response.
-type Callback struct{ Provider, State, Code, Issuer, Error string }
+type Callback struct{ Provider, State, Code, Issuer, Error, Description string }
 
 // FinishOIDCLogin redeems the provider's authorization code, validates the ID token and returns the login
 // (OpenID Connect Core §3.1.3). value is the encrypted login state from the browser's cookie.
@@ -177,6 +181,8 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	}
 
 	switch {
+	case k.Offline && a.mayRefuseScope():
+		return &ExternalLogin{Provider: p, Flow: k.Flow}, ErrRepeat
 	case a.Error == string(oauth.AccessDenied) || a.Error == string(oauth.LoginRequired):
 		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, ErrDenied
 	case a.Error != "" || a.Code == "":
@@ -184,6 +190,9 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	}
 
 	issued, err := l.redeemCode(ctx, v, p, d, k, a.Code)
+	if k.Offline && issued != nil && issued.refusesRequest() && issued.Error != string(oauth.InvalidGrant) {
+		return &ExternalLogin{Provider: p, Flow: k.Flow}, ErrRepeat
+	}
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}

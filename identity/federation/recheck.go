@@ -25,6 +25,8 @@ const (
 	askTimeout   = 8 * time.Second
 	storeTimeout = 15 * time.Second
 	claimPause   = 50 * time.Millisecond
+	// silencePause is how long a node leaves a provider alone that has not answered, so that refreshes need not wait for it.
+	silencePause = 30 * time.Second
 
 	maxRefreshToken = 16 << 10 // bytes
 	maxRechecks     = 64       // of one provider at a time
@@ -40,21 +42,25 @@ var (
 // that an account is disabled or deleted. Any other invalid_grant may only mean that a session has ended.
 var goneMarks = []string{"user disabled", "unknown user", "aadsts50057:", "aadsts50034:", "account has been deleted", "user is blocked"}
 
-// Recheck asks the provider whether the login behind a grant still holds, if it has not said so within recheck_after.
-// If it refuses, Recheck ends the login and returns invalid_grant. If it does not answer, the error is
-// temporarily_unavailable. It is command.Stale if the user has lost a role since v.
+// Recheck asks the provider whether the login behind a grant still holds, if it has not said so within recheck_after. If it refuses
+// the user, or the login has gone unconfirmed for too long, Recheck ends the login and returns invalid_grant. A provider that does
+// not answer causes temporarily_unavailable only if it has no max_unconfirmed. The error is command.Stale if the user has lost a
+// role since v.
 func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorization) error {
 	p := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
-	if p.GetRecheckAfter() == 0 {
+	if p.GetRecheckAfter() == 0 && isStrict(p) {
 		return nil
 	}
 	before, err := v.User(a.GetTenant(), a.GetUser())
 	if err != nil {
 		return err
 	}
-	if err := l.confirmLogin(ctx, v, a); err != nil {
+
+	err = l.confirmLogin(ctx, v, a)
+	if isExcused := !isStrict(p) && errors.Is(err, oauth.TemporarilyUnavailable); err != nil && !isExcused {
 		return err
 	}
+
 	v, err = l.cfg.View(ctx, state.Stale) // this node has seen the outcome
 	if err != nil {
 		return err
@@ -69,11 +75,15 @@ func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorizat
 	return nil
 }
 
-// confirmLogin is Recheck for a caller who has decided nothing by the user's roles.
+// confirmLogin is Recheck for a caller who has decided nothing by the user's roles, and wants to know if the provider is down.
 func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Authorization) error {
 	p := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
-	if p.GetRecheckAfter() == 0 {
-		return nil
+	if a.GetProviderLogin() == "" && !isStrict(p) {
+		isOverdue, err := l.isOverdue(v, p, a.GetUser(), a.GetConfirmedAt())
+		if isOverdue {
+			return errOverdue
+		}
+		return err
 	}
 
 	login, err := v.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
@@ -82,10 +92,33 @@ func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Autho
 		return err
 	case login == nil:
 		return errLoginEnded.Because("the login at the provider is not on record")
-	case max(l.cfg.Now().UnixMilli(), v.Clock()) < login.GetCheckedAt()+1000*p.GetRecheckAfter():
+	case !isStrict(p) && (login.GetRefreshToken() == "" || p.GetRecheckAfter() == 0):
+		return l.endIfOverdue(ctx, v, p, login)
+	case !l.isRecheckDue(v, p, login):
 		return nil
+	case !isStrict(p) && l.isSilent(p):
+		return errNotAsked
 	}
+	return l.claimAndAsk(ctx, v, p, login)
+}
 
+// isRecheckDue reports whether recheck_after has passed since the last confirmation. Unless p is strict, a failed attempt counts too.
+func (l *Logins) isRecheckDue(v *state.View, p *state.IdentityProvider, login *state.ProviderLogin) bool {
+	now, last := max(l.cfg.Now().UnixMilli(), v.Clock()), login.GetCheckedAt()
+	if !isStrict(p) && login.GetClaimedUntil() <= now {
+		last = max(last, login.GetClaimedUntil())
+	}
+	return p.GetRecheckAfter() > 0 && now >= last+1000*p.GetRecheckAfter()
+}
+
+// isSilent reports whether p has just left a recheck of this node without an answer.
+func (l *Logins) isSilent(p *state.IdentityProvider) bool {
+	at, ok := l.silences.Load(p.GetId())
+	return ok && l.cfg.Now().Sub(at) < min(silencePause, time.Duration(p.GetRecheckAfter())*time.Second)
+}
+
+// claimAndAsk rechecks a login, or waits for the request that is doing so.
+func (l *Logins) claimAndAsk(ctx context.Context, v *state.View, p *state.IdentityProvider, login *state.ProviderLogin) error {
 	wait, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	leave, err := l.rechecks.AcquireSlot(wait, p.GetId(), 1)
@@ -96,6 +129,7 @@ func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Autho
 
 	d, err := l.loadDiscovery(wait, p)
 	if err != nil {
+		l.silences.Store(p.GetId(), l.cfg.Now())
 		return l.notAsked(p, err)
 	}
 	claim := nextStep(login, 0)
@@ -150,11 +184,11 @@ func (l *Logins) askProvider(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin,
 ) error {
 	if login.GetRefreshToken() == "" {
-		return l.endRefused(ctx, p, login, nil)
+		return l.settleRefused(ctx, v, p, login, nil)
 	}
 	token, err := l.boundSecrets().Open(v, refreshLabel(p, login), secretDestination(p, d.Token), login.GetRefreshToken())
 	if errors.Is(err, destination.ErrMoved) || errors.Is(err, destination.ErrKeys) {
-		return l.endRefused(ctx, p, login, nil)
+		return l.settleRefused(ctx, v, p, login, nil)
 	}
 
 	var got *tokenResponse
@@ -167,14 +201,15 @@ func (l *Logins) askProvider(
 	outcome := nextStep(login, 1)
 	switch {
 	case err != nil:
+		l.silences.Store(p.GetId(), l.cfg.Now())
 	case got.status == http.StatusOK && got.Access != "":
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
 		outcome.Renewed = err == nil
 		err = cmp.Or(err, l.dropLostRoles(brief, v, p, d, login, got))
 		outcome.Confirm = err == nil
 		outcome.RefreshUntil = got.refreshUntil(l.nowSeconds(v))
-	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
-		return l.endRefused(ctx, p, login, got)
+	case got.refusesToken(p):
+		return l.settleRefused(ctx, v, p, login, got)
 	default: // a wrong client secret must not sign everybody out
 		outcome.Renewed = got.status/100 == 4 && !lacksAnswer(login)
 		err = fmt.Errorf("its token endpoint answers %d %.60q", got.status, got.Error)
@@ -190,6 +225,25 @@ func (l *Logins) askProvider(
 		return nil
 	}
 	return storeErr
+}
+
+// refusesToken reports whether the response to a refresh is about its token, and not about the provider's health or our credential.
+// Not all providers say that with invalid_grant, but a strict one's users are signed out for nothing else.
+func (r *tokenResponse) refusesToken(p *state.IdentityProvider) bool {
+	switch {
+	case r.status >= http.StatusTooManyRequests:
+		return false
+	case r.Error == string(oauth.InvalidGrant):
+		return true
+	}
+	return !isStrict(p) && r.refusesRequest()
+}
+
+// refusesRequest reports whether a token endpoint knows our client, but does not give it what it has asked for.
+func (r *tokenResponse) refusesRequest() bool {
+	aboutClient := r.Error == string(oauth.InvalidClient) || r.Error == string(oauth.UnauthorizedClient)
+	isPassing := r.Error == string(oauth.TemporarilyUnavailable) || r.Error == string(oauth.ServerError)
+	return (r.status == http.StatusBadRequest || r.status == http.StatusForbidden) && r.Error != "" && !aboutClient && !isPassing
 }
 
 // dropLostRoles takes from a login's user the roles that the provider's new tokens no longer give.
@@ -274,17 +328,35 @@ func insist(ctx context.Context, write func() error) error {
 	}
 }
 
-// endRefused ends a login that its provider has refused, and returns invalid_grant. refusal is nil if there was no
-// token to ask with.
-func (l *Logins) endRefused(ctx context.Context, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse) error {
+// settleRefused deals with a claimed login whose refresh token is of no more use. refusal is nil if there was none to ask with.
+// The login ends, and the error is invalid_grant, if the provider refuses the user or is strict. Otherwise it goes on unconfirmed.
+func (l *Logins) settleRefused(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse,
+) error {
 	ctx = l.AsProvider(ctx, p)
+	ends := isStrict(p)
 	err := insist(ctx, func() error {
-		if err := l.disableIfGone(ctx, p, login, refusal); err != nil {
+		isGone, err := l.disableIfGone(ctx, p, login, refusal)
+		if err != nil {
 			return err
 		}
-		return l.endLogin(ctx, login, true)
+		if ends = ends || isGone; ends {
+			return l.endLogin(ctx, login, true)
+		}
+
+		if err := l.endIfOverdue(ctx, v, p, login); err != nil {
+			return err
+		}
+		drop := nextStep(login, 1)
+		drop.DropToken = true
+		return l.cfg.Propose.Commit(ctx, drop)
 	})
+
 	switch {
+	case !ends && errors.Is(err, command.NotFound):
+		return errLoginEnded
+	case !ends && (err == nil || errors.Is(err, command.Stale)): // an earlier attempt was committed after all
+		return nil
 	case err != nil:
 		return err // the client tries again, and so do we
 	case refusal == nil:
@@ -293,31 +365,44 @@ func (l *Logins) endRefused(ctx context.Context, p *state.IdentityProvider, logi
 	return errLoginEnded.Because("the provider has refused its refresh token")
 }
 
-func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse) error {
+// disableIfGone disables the user of a login if the refusal, which may be nil, is about her, and reports whether it is.
+func (l *Logins) disableIfGone(
+	ctx context.Context, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse,
+) (isGone bool, err error) {
+	if refusal == nil {
+		return false, nil
+	}
 	v, err := l.cfg.View(ctx, state.Linearizable)
-	if err != nil || refusal == nil {
-		return err
+	if err != nil {
+		return false, err
 	}
 	accounts, err := v.ProviderAccounts(login.GetTenant(), login.GetUser(), p.GetId())
-	i := slices.IndexFunc(accounts, func(a *state.ProviderAccount) bool { return a.GetSubject() == login.GetSubject() })
-	if err != nil || i < 0 {
-		return err
+	if err != nil {
+		return false, err
 	}
-	account, now, text := accounts[i], l.nowSeconds(v), strings.ToLower(textOf(refusal.Description))
+
+	text := strings.ToLower(textOf(refusal.Description))
 	saysGone := slices.ContainsFunc(goneMarks, func(mark string) bool { return strings.Contains(text, mark) })
-	if !saysGone && (!p.GetRecheckDisables() || hasHarmlessCause(login, account, now)) {
-		return nil
+	i := slices.IndexFunc(accounts, func(a *state.ProviderAccount) bool { return a.GetSubject() == login.GetSubject() })
+	if i < 0 {
+		return saysGone, nil
 	}
+	account, now := accounts[i], l.nowSeconds(v)
+	mayBeGone := p.GetRecheckDisables() && refusal.Error == string(oauth.InvalidGrant) && !hasHarmlessCause(login, account, now)
+	if !saysGone && !mayBeGone {
+		return false, nil
+	}
+
 	// The provider's clock may be ahead of ours, so only their order tells which logins began too early to enable her again.
 	if v, err = l.recordLogout(ctx, p, Signal{Subject: account.GetSubject()}); err != nil {
-		return err
+		return true, err
 	}
 	accounts, err = l.addOtherAccounts(v, p, []*state.ProviderAccount{account}, DisableAccount)
 	for _, account := range accounts {
 		disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
 		err = errors.Join(err, l.switchAccount(ctx, v, account, disable))
 	}
-	return err
+	return true, err
 }
 
 // hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.

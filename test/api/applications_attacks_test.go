@@ -97,8 +97,8 @@ func TestSuspensionLocksDevelopersOut(t *testing.T) {
 	root.forTenant("acme").expectJSON(200, "GET", apps, nil)
 }
 
-// TestRemovingTheAdminScopeLimitsExistingTokens checks that a token has only developer access after its client loses
-// the admin scope.
+// TestRemovingTheAdminScopeLimitsExistingTokens checks that a token ends when its client loses the admin scope, and that the
+// next one has only developer access.
 func TestRemovingTheAdminScopeLimitsExistingTokens(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
@@ -109,7 +109,9 @@ func TestRemovingTheAdminScopeLimitsExistingTokens(t *testing.T) {
 	robot := NewClient(t, root.BaseURL, "Bearer "+token)
 	robot.expectJSON(200, "GET", app, nil)
 	root.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(c, "client_id"), map[string]any{"scope": "keyraft:applications"})
-	robot.expectJSON(404, "GET", app, nil)
+	robot.expectJSON(401, "GET", app, nil)
+	_, token = root.tokenForKey(map[string]any{"consumer_key": c["client_id"], "consumer_secret": c["client_secret"]})
+	NewClient(t, root.BaseURL, "Bearer "+token).expectJSON(404, "GET", app, nil)
 }
 
 // TestNotifyCredentialRevokesOnlyItsOwnTokens checks that a notify credential revokes only its key manager's tokens, and a

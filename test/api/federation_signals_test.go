@@ -400,7 +400,7 @@ func TestAnExternalIDThatIsNotHerSubjectCanOnlyEndHerAccess(t *testing.T) {
 
 func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"recheck_after": 1})
+	f := newSignalFixture(t, object{"recheck_after": 1, "max_unconfirmed": 0})
 	f.patch("clients/web", 200, apitest.ToJSON(object{"grant_types": []string{"authorization_code", "refresh_token", agentExchange}}))
 	f.turnOn("id_jag", "default")
 	f.create("cross-app-rules", object{
@@ -728,7 +728,7 @@ func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
 
 func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"recheck_after": 1})
+	f := newSignalFixture(t, object{"recheck_after": 1, "max_unconfirmed": 0})
 	refuse := func(refusal map[string]string) {
 		f.corp.Change(func(s *testpeer.ProviderState) { s.Refusal = refusal })
 	}
@@ -820,7 +820,8 @@ func TestOwnerIsRecheckedWithoutARefresh(t *testing.T) {
 	expectBelongings(true, true)
 
 	refuse(map[string]string{"error": "invalid_grant", "error_description": "User disabled"})
-	testwait.Until(t, "a refusal", func() bool { return f.node.RecheckOwners(t.Context()) == nil })
+	asked := f.corp.State().Refreshes
+	testwait.Until(t, "a refusal", func() bool { return f.node.RecheckOwners(t.Context()) == nil && f.corp.State().Refreshes > asked })
 	expectBelongings(false, false)
 }
 

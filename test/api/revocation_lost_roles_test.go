@@ -114,7 +114,6 @@ func TestAScopeThatCeasesToIncludeAnotherEndsTheTokensThatItGave(t *testing.T) {
 	client := w.addClient("wide", `"scope":"all read"`)
 	w.addPerson("ann", `"roles":["other"]`)
 	paying, reading := passwordGrant(client, "ann", "pay").Field("access_token"), passwordGrant(client, "ann", "read").Field("access_token")
-	w.admin.Expect(200, "PATCH", "/admin/v1/clients/wide", `{"scope":"read"}`)
 	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/all", `{"roles":[]}`)
 	assert.False(t, w.admin.isRevoked(paying), "everybody may have it now")
 	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/all", `{"includes":[]}`)
@@ -459,7 +458,9 @@ func TestATokenEndsWithTheRolesThatAnotherIssuerGave(t *testing.T) {
 	subject := f.jwt(object{"aud": "sts", "r": []string{"payer"}, "scp": "pay", "scope": "pay"})
 	exchange := agentExchangeForm(subject, "subject_token_type", agentJWT, "scope", "pay")
 	exchanged := gate.Await(200, "POST", "/oauth2/token", exchange).Field("access_token")
-	f.create("trusted-issuers", object{"name": "jobs", "issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "roles_claim": "r"})
+	f.create("trusted-issuers", object{
+		"name": "jobs", "issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "roles_claim": "r", "roles_by_name": true,
+	})
 	assert.True(t, f.isRevoked(exchanged), "the trusted issuer's rules count now")
 	for _, step := range []struct {
 		change string
@@ -534,9 +535,10 @@ func TestAProvidersRolesEndWhenTheyAreReadInAnotherWay(t *testing.T) {
 		`{"display_name":"Corp"}`:                                   false,
 		`{"roles_claim":null}`:                                      true,
 		`{"roles_claim":"teams"}`:                                   true,
-		`{"role_mapping":[{"remote":"staff","local":"developer"}]}`: true,
+		`{"role_mapping":[{"remote":"staff","local":"developer"}]}`: false,
+		`{"roles_by_name":false}`:                                   true,
 	} {
-		f.patch(corpProvider, 200, `{"roles_claim":"groups","role_mapping":null}`)
+		f.patch(corpProvider, 200, `{"roles_claim":"groups","role_mapping":null,"roles_by_name":true}`)
 		_, grant := f.loginAtCorp(object{"groups": []string{"developer"}})
 		f.patch(corpProvider, 200, change)
 		assert.Equal(t, ends, f.isRevoked(text(grant, "access_token")), change)
@@ -547,7 +549,7 @@ func TestAProvidersRolesEndWhenTheyAreReadInAnotherWay(t *testing.T) {
 
 func TestARecheckTakesAwayTheRolesThatItsIDTokenLacks(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups", "roles_by_name": true})
 	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
 	online, offline := f.loginAtCorp(object{"groups": []string{"developer"}})
 	for i, groups := range []any{[]string{"developer"}, nil} {
@@ -577,7 +579,7 @@ func TestAClaimGoesWithTheRuleThatMappedIt(t *testing.T) {
 func TestARecheckGivesNoRoleBack(t *testing.T) {
 	t.Parallel()
 	const own, other = `{"remote":"a","local":"developer"}`, `{"remote":"b","local":"developer"}`
-	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
+	f := newSignalFixture(t, object{"recheck_after": 1, "max_unconfirmed": 0, "roles_claim": "groups"})
 	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
 	f.patch(corpProvider, 200, `{"role_mapping":[`+own+","+other+`]}`)
 	_, grant := f.loginAtCorp(object{"groups": []string{"a"}})
@@ -593,7 +595,7 @@ func TestARecheckGivesNoRoleBack(t *testing.T) {
 
 func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups", "roles_by_name": true})
 	tell := func(userinfo object) { f.corp.Change(func(s *testpeer.ProviderState) { s.Userinfo = userinfo }) }
 	for _, inIDToken := range []object{{"groups": []string{"developer"}}, nil} {
 		tell(object{"sub": "bob"})
@@ -611,7 +613,7 @@ func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
 
 func TestRolesComeFromTheProvidersAccessTokenIfNowhereElse(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "realm_access.roles"})
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "realm_access.roles", "roles_by_name": true})
 	issue := func(changes object) {
 		token := f.sign("k1", object{"aud": "account", "realm_access": object{"roles": []string{"developer"}}}, changes)
 		f.corp.Change(func(s *testpeer.ProviderState) { s.AccessToken = token })
@@ -646,7 +648,7 @@ func TestRolesComeFromTheProvidersAccessTokenIfNowhereElse(t *testing.T) {
 
 func TestALoginToALinkedAccountTakesLostRolesFromHerFirstOne(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups"})
+	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups", "roles_by_name": true})
 	first, _ := f.loginAtCorp(object{"groups": []string{"developer"}})
 	f.create("users", object{"username": "bob@corp.example", "email": "bob@corp.example", "email_verified": true})
 	for _, groups := range [][]string{{"developer"}, {}} {
@@ -659,7 +661,7 @@ func TestALoginToALinkedAccountTakesLostRolesFromHerFirstOne(t *testing.T) {
 
 func TestARecheckOfALinkedLoginReachesHerFirstAccount(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups", "recheck_after": 1})
+	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups", "roles_by_name": true, "recheck_after": 1})
 	claims := object{"email": "bob@corp.example", "email_verified": true, "groups": []string{"developer"}}
 	first, _ := f.loginAtCorp(object{"groups": claims["groups"]})
 	f.create("users", object{"username": "bob@corp.example", "email": "bob@corp.example", "email_verified": true})

@@ -29,7 +29,7 @@ func TestNodesShareOneRecheckAndPutItOffInAnOutage(t *testing.T) {
 	admin.Await(201, "POST", "/admin/v1/identity-providers", map[string]any{
 		"name": "corp", "issuer": corp.URL, "client_id": "keyraft", "client_secret": "s3cret", "provision": true,
 	})
-	require.Zero(t, w.cli(home, "", "identity-provider", "update", "corp", "--recheck-after", "1s").code)
+	require.Zero(t, w.cli(home, "", "identity-provider", "update", "corp", "--recheck-after", "1s", "--max-unconfirmed", "0").code)
 	secret := admin.Await(201, "POST", "/admin/v1/clients", map[string]any{
 		"client_id": "web", "grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{"https://app.example/cb"},
 		"scope": "openid", "skip_consent": true,

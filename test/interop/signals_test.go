@@ -104,6 +104,7 @@ func newCorp(t *testing.T, realm *keycloakRealm, way string) *corp {
 		manager["signals"] = map[string]any{"logout_audiences": []string{"*"}}
 	case "recheck":
 		provider["recheck_after"] = "1s"
+		provider["max_unconfirmed"] = 0 // so that an ended session counts at once too
 	default:
 		provider["signals"], manager["signals"] = c.createReceiver(way), c.createReceiver(way)
 	}

@@ -212,7 +212,7 @@ func (w *world) removeKey() {
 	a := w.pickApplication(anyApplication)
 	c := pick(w, w.clientsOf(a))
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes the key "+c.name+" of "+a.name)
-	if isDeveloper && c.mapped { // by an administrator
+	if isDeveloper && (c.mapped || c.disabled) { // by an administrator
 		w.attempt(as, "deleteApplicationKey", nil, a.id, c.key)
 		return
 	}
@@ -223,8 +223,8 @@ func (w *world) removeKey() {
 func (w *world) removeApplication() {
 	a := w.pickApplication(anyApplication)
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
-	hasMappedClient := slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped })
-	if isDeveloper && (hasMappedClient || w.isBlockedAnywhere(a)) {
+	hasAdministratorsClient := slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped || c.disabled })
+	if isDeveloper && (hasAdministratorsClient || w.isBlockedAnywhere(a)) {
 		w.attempt(as, "deleteApplication", nil, a.id)
 		return
 	}

@@ -277,7 +277,7 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 	})
 }
 
-// AddSecret issues an additional secret. The previous secret stays valid for keep, or until another is added.
+// AddSecret issues an additional secret. keep is as in clients.SecretChange.
 func (c *Connector) AddSecret(ctx context.Context, client keymanagers.Client, keep *time.Duration) (keymanagers.Client, error) {
 	newClient, err := c.changeSecret(ctx, client, func(v *state.View, expect uint64) (*clients.Registered, error) {
 		return c.cfg.Clients.AddSecret(ctx, v, c.tenant, client.ID, client.ExpiresAt, keep, expect)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -29,6 +30,9 @@ type ProviderState struct {
 	RefreshedID   string            // the ID token in the answer to a refresh
 	AccessToken   string            // in the answers of its token endpoint; "": one that is no JWT
 	Userinfo      map[string]any    // the answer of its userinfo endpoint; nil: it has none
+	Scopes        []string          // its scopes_supported
+	ErrorPageFor  string            // a scope at which its authorization endpoint shows an error; "": at all
+	CodeRefusal   map[string]string // the answer to the next code
 	Refreshes     int
 	Stream        map[string]any
 	Queue         map[string]string // the events that a poll gets, by jti
@@ -81,6 +85,12 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		<-p.end
 	case "/jwks":
 		p.handleJWKS(w, r)
+	case "/authorize":
+		if strings.Contains(r.FormValue("scope"), s.ErrorPageFor) {
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		http.Redirect(w, r, r.FormValue("redirect_uri")+"?error=login_required", http.StatusFound)
 	default:
 		p.Change(func(*ProviderState) {
 			status, body := p.answer(r)
@@ -94,9 +104,12 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *Provider) answer(r *http.Request) (status int, body any) {
 	switch s := &p.state; {
 	case r.URL.Path == "/.well-known/openid-configuration" || r.URL.Path == "/.well-known/ssf-configuration":
-		metadata := map[string]string{
+		metadata := map[string]any{
 			"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
 			"jwks_uri": p.URL + "/jwks", "configuration_endpoint": p.URL + "/streams",
+		}
+		if s.Scopes != nil {
+			metadata["scopes_supported"] = s.Scopes
 		}
 		if s.Userinfo != nil {
 			metadata["userinfo_endpoint"] = p.URL + "/userinfo"
@@ -151,6 +164,10 @@ func (p *Provider) issueTokens(r *http.Request) (status int, body any) {
 		if p.state.Refreshes++; p.state.Refusal != nil {
 			return http.StatusBadRequest, p.state.Refusal
 		}
+	}
+	if refusal := p.state.CodeRefusal; refusal != nil && r.PostFormValue("code") != "" {
+		p.state.CodeRefusal = nil
+		return http.StatusBadRequest, refusal
 	}
 	grant, next := r.PostFormValue("code")+r.PostFormValue("refresh_token"), rand.Text()
 	idToken, ok := p.codes[grant]

@@ -162,13 +162,13 @@ type stored struct {
 	applicationOwner string
 	sharedBy         string // the tenant that has a client's secrets, if that is another
 
-	hasEndlessOverlap bool  // a client's previous secret is valid, and has no end
-	isStopped         bool  // an agent
-	isRequest         bool  // a subscription that the caller can ask for, but not decide about
-	hasLostPlan       bool  // a subscription whose API no longer offers its plan
-	isUnconfirmed     bool  // an API, or its draft, waits for an administrator
-	wantsProduction   bool  // a subscription for the sandbox whose developer has asked for all keys
-	wantedScopes      []any // that a subscription's developer has asked for beyond its own
+	hasOverlap      bool  // a client's previous secret is valid
+	isStopped       bool  // an agent
+	isRequest       bool  // a subscription that the caller can ask for, but not decide about
+	hasLostPlan     bool  // a subscription whose API no longer offers its plan
+	isUnconfirmed   bool  // an API, or its draft, waits for an administrator
+	wantsProduction bool  // a subscription for the sandbox whose developer has asked for all keys
+	wantedScopes    []any // that a subscription's developer has asked for beyond its own
 }
 
 // read returns an object, or nil if it does not exist.
@@ -232,7 +232,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	}
 
 	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
-	found.hasEndlessOverlap = raw["previous_secret_valid"] == true && raw["previous_secret_expires_at"] == nil
+	found.hasOverlap = raw["previous_secret_valid"] == true
 	found.isStopped = t.kind.name == kindAgent && raw["status"] == "stopped"
 	found.hasLostPlan = hasLostPlan(raw)
 	found.warnings = collectTexts(raw["warnings"], nil)

@@ -82,8 +82,8 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if result.newSecret && len(s.send) == 0 {
 		s.addNote("the server has generated a secret, which is not shown; 'keyraft client rotate-secret' prints a new one")
 	}
-	if result.hasEndlessOverlap && len(s.send) > 0 {
-		s.addNote("the previous secret stays valid until the next rotation; previous_secret_keep limits that")
+	if result.hasOverlap && len(s.send) > 0 && s.doc.options["previous_secret_keep"] == nil {
+		s.addNote("the previous secret stays valid for seven days at most; previous_secret_keep gives another time")
 	}
 
 	s.Done = true

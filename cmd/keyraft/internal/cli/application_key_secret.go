@@ -22,10 +22,10 @@ type keyRotation struct {
 func newKeySecretCommand(dial dialer) *cobra.Command {
 	var r keyRotation
 	cmd := &cobra.Command{
-		Use: "rotate-secret APPLICATION KEY", Short: "Give a key a new secret; the previous secret stays valid",
-		Long: `Give a key a new secret. Both the new and the previous secret are then valid. Roll out the
-new secret, then revoke the old one with 'application key update APPLICATION KEY --keep 0', or limit
-its lifetime here with --keep.
+		Use: "rotate-secret APPLICATION KEY", Short: "Give a key a new secret; the previous one ends after seven days",
+		Long: `Give a key a new secret. The previous secret stays valid for seven days, or for the time of
+--keep. Roll out the new secret before then. 'application key update APPLICATION KEY --keep 0' ends
+the old one earlier.
 
 Only the built-in key manager keeps two secrets; at most other servers, the old one stops working
 at once. With --leaked, Keyraft tries the old secret there, and rotates a second time if it still

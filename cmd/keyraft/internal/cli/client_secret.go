@@ -30,7 +30,7 @@ func (f *secretFlags) addExpires(cmd *cobra.Command) {
 }
 
 func (f *secretFlags) addKeep(cmd *cobra.Command) {
-	addOptionalFlag(cmd, &f.keep, "keep", "`duration` for which the previous secret stays valid, as 10m or in seconds; 0 revokes it now, and the registration access token too (default: until the next rotation)")
+	addOptionalFlag(cmd, &f.keep, "keep", "`duration` for which the previous secret stays valid, as 10m or in seconds; 0 revokes it now, and the registration access token too (default at a rotation: seven days)")
 }
 
 // setFields adds the flags that were given to a request body. keepField is the field for --keep.
@@ -70,10 +70,10 @@ func newClientRotateSecretCommand(c console, dial dialer) *cobra.Command {
 	var f secretFlags
 	cmd := &cobra.Command{
 		Use:   "rotate-secret CLIENT",
-		Short: "Give a client a new secret; the previous secret stays valid",
-		Long: `Give a client a new secret. Both the new and the previous secret are then valid. Roll out
-the new secret, then revoke the old one with 'client update ID --keep 0', or limit its lifetime
-here with --keep. Use --keep 0 to revoke a leaked secret immediately.
+		Short: "Give a client a new secret; the previous one ends after seven days",
+		Long: `Give a client a new secret. The previous secret stays valid for seven days, or for the time
+of --keep. Roll out the new secret before then. 'client update ID --keep 0' ends the old one
+earlier. Use --keep 0 to revoke a leaked secret immediately.
 
 With --secret-file, the secret comes from your secret store. If it is the current one
 already, nothing is rotated, so the command is safe to repeat.`,

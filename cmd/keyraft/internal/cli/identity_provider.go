@@ -28,7 +28,9 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
 			{"username-claim", "username_claim", "claim that provides the local user name", false},
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},
-			{"recheck-after", "recheck_after", "time after which a refresh asks the provider again, such as 15m; 0 is never", false},
+			{"recheck-after", "recheck_after", "time after which a refresh asks the provider again; defaults to 15m, and 0 is never", false},
+			{"max-unconfirmed", "max_unconfirmed", "how long a login lasts that the provider cannot confirm; defaults to 24h; " +
+				"with 0, every recheck must succeed, and without rechecks there is no limit", false},
 		},
 		columns: []column{
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil},

@@ -81,12 +81,12 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
 
 const Rotate = ({ client, done }: { client: Client; done: (generated?: string) => void }) => {
   const t = useText()
-  const form = useForm({ client_secret: '', client_secret_expires_at: '', keep: '' })
+  const form = useForm({ client_secret: '', client_secret_expires_at: '', keep: '604800' })
   const v = form.values
   const body = {
     client_secret: v.client_secret.trim() || undefined,
     client_secret_expires_at: secondsOf(v.client_secret_expires_at) || undefined,
-    keep: v.keep ? Number(v.keep) : undefined,
+    keep: Number(v.keep),
   }
   const rotate = useAct(
     () => call('post', '/admin/v1/clients/{id}/secret', { path: { id: client.client_id }, body }),
@@ -94,8 +94,7 @@ const Rotate = ({ client, done }: { client: Client; done: (generated?: string) =
     (c) => done(c.client_secret),
   )
   const overlaps = [
-    { value: '', label: t('secret.keep_endless') },
-    ...[604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: duration(t, seconds) })),
+    ...[2_592_000, 604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: duration(t, seconds) })),
     { value: '0', label: t('secret.keep_none') },
   ]
   return (

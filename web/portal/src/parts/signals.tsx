@@ -11,7 +11,7 @@ type Props = {
   /** the name of the record, as in a path */
   id: string
   of: 'providers' | 'managers'
-  now: Pick<components['schemas']['IdentityProvider'], 'signals' | 'recheck_after' | 'recheck_disables'>
+  now: Pick<components['schemas']['IdentityProvider'], 'signals' | 'recheck_after' | 'recheck_disables' | 'max_unconfirmed'>
 }
 
 /** Signals sets and shows how an identity provider or a key manager ends access here. */
@@ -38,18 +38,20 @@ export const Signals = ({ id, of, now }: Props) => {
     audience: s.audience ?? '',
     poll_url: s.poll_url ?? '',
     logout_audiences: s.logout_audiences ?? [],
-    recheck_after: String(now.recheck_after ?? ''),
+    recheck_after: String(now.recheck_after || ''),
+    max_unconfirmed: String(now.max_unconfirmed || ''),
     recheck_disables: now.recheck_disables ?? false,
   })
   const v = form.values
   const pollsByHand = (of: Pick<typeof v, 'delivery' | 'audience'>) => of.delivery === 'poll' && of.audience !== ''
-  const bodyOf = ({ recheck_after, recheck_disables, ...stream }: typeof v) => ({
+  const bodyOf = ({ recheck_after, recheck_disables, max_unconfirmed, ...stream }: typeof v) => ({
     signals: {
       ...stream,
       ...(stream.client_id ? { bearer_token: '' } : { client_secret: '' }),
       poll_url: pollsByHand(stream) ? stream.poll_url : '',
     },
     recheck_after: numberOf(recheck_after),
+    max_unconfirmed: numberOf(max_unconfirmed),
     recheck_disables,
   })
   const save = useAct(async () => {
@@ -79,6 +81,9 @@ export const Signals = ({ id, of, now }: Props) => {
             <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
           ) : (
             <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />
+          )}
+          {isProvider && (
+            <DurationInput label={t('signals.unconfirmed')} description={t('signals.unconfirmed_help')} {...form.pick('max_unconfirmed')} />
           )}
           {v.recheck_after && (
             <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />

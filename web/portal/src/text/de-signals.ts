@@ -6,8 +6,9 @@ export const signals = {
   'signals.logout_audiences': 'Logout-Tokens annehmen für',
   'signals.logout_help': 'Seine Clients, oder * für alle.',
   'signals.recheck': 'Bei einem Refresh erneut nachfragen nach',
-  'signals.recheck_help':
-    'Leer heißt nie. Mit einer Zeit gilt der Zugriff nicht länger als das Refresh-Token des Anbieters, und frühere Anmeldungen müssen wiederholt werden.',
+  'signals.recheck_help': 'Leer heißt nie.',
+  'signals.unconfirmed': 'Eine Anmeldung, die der Anbieter nicht bestätigen kann, beenden nach',
+  'signals.unconfirmed_help': 'Leer heißt, dass jede Nachfrage gelingen muss. Ohne Nachfragen gibt es dann keine Grenze.',
   'signals.disables': 'Benutzer sperren, die ohne bekannten Grund abgelehnt werden',
   'signals.disables_help': 'Ihre Agenten enden dauerhaft, und ihre Anwendungen ohne Gruppe werden ausgesetzt.',
   'signals.delivery': 'Shared-Signals-Ereignisse',

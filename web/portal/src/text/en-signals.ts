@@ -6,8 +6,9 @@ export const signals = {
   'signals.logout_audiences': 'Accept logout tokens for',
   'signals.logout_help': 'Its clients, or * for all of them.',
   'signals.recheck': 'Ask again at a refresh after',
-  'signals.recheck_help':
-    'Empty means never. With a time, grants last no longer than the provider’s refresh token, and earlier logins must be repeated.',
+  'signals.recheck_help': 'Empty means never.',
+  'signals.unconfirmed': 'End a login that the provider cannot confirm after',
+  'signals.unconfirmed_help': 'Empty means that every recheck must succeed. Without rechecks, there is then no limit.',
   'signals.disables': 'Disable a user who is refused without a known cause',
   'signals.disables_help': 'Her agents end for good, and her applications without a group are suspended.',
   'signals.delivery': 'Shared Signals events',
