@@ -44,6 +44,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result
 	next.UpdatedAt = s.now
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
+		next.FormerSources = old.GetFormerSources()
 		same := old.GetIssuer() == next.GetIssuer() && old.GetKind() == next.GetKind() && old.GetSubjectClaim() == next.GetSubjectClaim()
 		if same || c.GetKeepAccounts() {
 			next.Id = old.GetId()

@@ -27,6 +27,9 @@ func (s step) putScimSource(c *command.PutScimSource) command.Result {
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	s.PutScimSource(next)
+	if old == nil {
+		s.dropFormerSource(next)
+	}
 	if old != nil && old.GetIdentityProvider() == next.GetIdentityProvider() {
 		return command.Result{Generation: s.index}
 	}
@@ -43,6 +46,7 @@ func (s step) deleteScimSource(c *command.DeleteScimSource) command.Result {
 		return reject(r)
 	}
 	s.DeleteScimSource(c.GetTenant(), c.GetName())
+	s.keepFormerSource(old)
 	return command.Result{}
 }
 
@@ -190,8 +194,7 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 	}
 }
 
-// deleteGroup removes a group. Its applications and the members that a SCIM source chose leave it, or they would belong to
-// the next group with this name.
+// deleteGroup removes a group. Its applications and its members leave it, or they would belong to the next group with this name.
 func (s step) deleteGroup(c *command.DeleteGroup) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
@@ -203,6 +206,7 @@ func (s step) deleteGroup(c *command.DeleteGroup) command.Result {
 	}
 	s.noteDeletion(c.GetTenant(), state.RefGroup, c.GetName(), &state.Deletion{})
 	s.unshareWithGroup(c.GetTenant(), c.GetName())
+	s.releaseGroup(c.GetTenant(), c.GetName())
 	if old.GetScim() == nil {
 		return r
 	}

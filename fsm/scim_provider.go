@@ -71,3 +71,31 @@ func (s step) joinUsersOf(source *state.ScimSource) {
 		s.runSteps(&command.PutUser{User: u, Expect: u.GetGeneration(), RevokeUntil: until})
 	}
 }
+
+// keepFormerSource notes a deleted source in the record of its provider, whose logins go on refusing those whom it has kept out.
+func (s step) keepFormerSource(source *state.ScimSource) {
+	p := s.IdentityProvider(source.GetTenant(), source.GetIdentityProvider())
+	if p == nil || s.Counters().Level < 2 {
+		return
+	}
+
+	p = cloneOf(p)
+	p.FormerSources = append(p.FormerSources, &state.ScimSource{
+		Tenant: source.GetTenant(), Name: source.GetName(), IdentityProvider: p.GetName(),
+		JoinBy: source.GetJoinBy(), ProvisionedOnly: source.GetProvisionedOnly(),
+	})
+	p.FormerSources = p.FormerSources[max(len(p.FormerSources)-state.MaxScimSources, 0):]
+	s.PutIdentityProvider(p)
+}
+
+// dropFormerSource lets a new source take the place of a deleted one with its name, whose users and leavers it gets.
+func (s step) dropFormerSource(source *state.ScimSource) {
+	sameName := func(former *state.ScimSource) bool { return former.GetName() == source.GetName() }
+	for _, p := range s.IdentityProviders(source.GetTenant()) {
+		if slices.ContainsFunc(p.GetFormerSources(), sameName) {
+			p = cloneOf(p)
+			p.FormerSources = slices.DeleteFunc(p.FormerSources, sameName)
+			s.PutIdentityProvider(p)
+		}
+	}
+}

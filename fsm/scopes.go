@@ -29,8 +29,8 @@ func (s step) putRole(c *command.PutRole) command.Result {
 	return command.Result{Generation: s.index}
 }
 
-// deleteRole removes a role. Scopes that require the role keep that requirement, so the deletion never widens
-// access.
+// deleteRole removes a role, and takes it from its holders. Scopes that require the role keep that requirement, so the deletion
+// never widens access.
 func (s step) deleteRole(c *command.DeleteRole) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
@@ -44,6 +44,7 @@ func (s step) deleteRole(c *command.DeleteRole) command.Result {
 	}
 	s.DeleteRole(c.GetTenant(), c.GetName())
 	s.noteDeletion(c.GetTenant(), state.RefRole, c.GetName(), &state.Deletion{})
+	s.releaseRole(c.GetTenant(), c.GetName())
 	return command.Result{}
 }
 

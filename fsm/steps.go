@@ -180,6 +180,8 @@ func (s step) run(c command.Command) command.Result {
 		return s.recordAttempt(c)
 	case *command.PutRole:
 		return s.putRole(c)
+	case *command.ReleaseHolders:
+		return s.releaseHolders(c)
 	case *command.DeleteRole:
 		return s.deleteRole(c)
 	case *command.PutGroup:

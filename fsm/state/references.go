@@ -281,6 +281,14 @@ func (r Rules) IsLeftOver(target Ref) (bool, error) {
 			return len(rules) > 0, err
 		}
 	}
+	return r.HasFormerHolders(target)
+}
+
+// HasFormerHolders reports whether a role, a group or a scope was deleted, but users or clients still have it.
+func (r Rules) HasFormerHolders(target Ref) (bool, error) {
+	if r.has(target) {
+		return false, nil
+	}
 	if d, err := r.v.Deletion(r.tenant, target.Kind, target.Name); d == nil || err != nil {
 		return false, err
 	}

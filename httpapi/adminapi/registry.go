@@ -37,6 +37,7 @@ type collection[T any] struct {
 	binKind          string                                        // the resource's kind in the bin; "" if deleted ones do not go there
 	issuers          func(in *T) []string                          // by which a new resource is found in the bin; optional
 	inUse            string                                        // error message for deleting a resource that is in use
+	heldKind         string                                        // the state.Ref kind of a resource that users and clients hold; optional
 	uses             func(r *request, name string) (*usage, error) // finds references to a resource; optional
 	form             func(row[T]) any                              // converts a row to another API's format; optional
 }
@@ -169,6 +170,10 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 		if err := r.checkIssuerNotInBin(g.binKind, g.issuers(in)); err != nil {
 			return err
 		}
+	}
+
+	if err := a.releaseHolders(r, g.heldKind, name); err != nil {
+		return err
 	}
 
 	err = g.commit(a, r, name, in, 0)
@@ -418,6 +423,8 @@ func (g *collection[T]) handleDelete(a *api, r *request) error {
 	}
 	err = a.Propose.Commit(r.ctx, c)
 	switch {
+	case err == nil:
+		_ = a.releaseHolders(r, g.heldKind, line.Name) // the deletion counts anyway, and the next creation does what is left
 	case errors.Is(err, command.Stale):
 		return errChanged
 	case g.inUse == "":

@@ -87,7 +87,7 @@ func roleCollection() *collection[roleBody] {
 	}
 
 	return &collection[roleBody]{
-		path: "/admin/v1/roles", list: "roles", noun: "role", apiScope: true, deleteQuery: []string{"force"},
+		path: "/admin/v1/roles", list: "roles", noun: "role", heldKind: state.RefRole, apiScope: true, deleteQuery: []string{"force"},
 		rows: func(v *state.View, tenant string) access.Reader[row[roleBody]] {
 			return rowsOf(v.AllRoles(tenant), line, (*state.Role).GetName)
 		},
@@ -121,7 +121,8 @@ func (a *api) groupCollection() *collection[groupBody] {
 	}
 
 	return &collection[groupBody]{
-		path: "/admin/v1/groups", list: "groups", noun: "group", deleteQuery: []string{confirmLockout}, updateQuery: []string{confirmLockout},
+		path: "/admin/v1/groups", list: "groups", noun: "group", heldKind: state.RefGroup,
+		deleteQuery: []string{confirmLockout}, updateQuery: []string{confirmLockout},
 		rows: func(v *state.View, tenant string) access.Reader[row[groupBody]] {
 			return rowsOf(v.Groups(tenant), line, (*state.Group).GetName)
 		},

@@ -38,11 +38,15 @@ func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogi
 	return l.resolveAccount(ctx, v, a, a.Provider.GetProvision())
 }
 
-// sourcesOf returns the SCIM sources whose users sign in at p.
+// sourcesOf returns the SCIM sources whose users sign in at p, followed by the deleted ones whose users did.
 func sourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, error) {
 	sources, err := v.ScimSources(p.GetTenant())
-	return slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != p.GetName() }), err
+	sources = slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != p.GetName() })
+	return append(sources, v.IdentityProvider(p.GetTenant(), p.GetName()).GetFormerSources()...), err
 }
+
+// isDeleted reports whether a result of sourcesOf is a deleted source.
+func isDeleted(source *state.ScimSource) bool { return source.GetGeneration() == 0 }
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider

@@ -118,8 +118,12 @@ func (l *Broker) checkAdmitted(ctx context.Context, a *ExternalLogin, sources []
 		return err
 	}
 
+	hasPresentSource := isManaged(append(accounts, user), slices.DeleteFunc(slices.Clone(sources), isDeleted)...)
 	for _, source := range sources {
 		if isManaged(accounts, source) { // she has left if that account is disabled
+			continue
+		}
+		if isDeleted(source) && hasPresentSource { // which knows better
 			continue
 		}
 		left, err := hasLeft(v, source, l.mapUser(a), isManaged([]*state.User{user}, source))

@@ -808,8 +808,10 @@ type Agent struct {
 	SoftwareStatement string `json:"software_statement,omitzero"`
 	SoftwareVersion   string `json:"software_version,omitzero"`
 	Status            string `json:"status"`
-	StopReason        string `json:"stop_reason,omitzero"`
-	StoppedAt         *int64 `json:"stopped_at,omitzero"`
+
+	// StopReason With `paused`, the owner's directory does not find her, and the agent runs again once it does
+	StopReason string `json:"stop_reason,omitzero"`
+	StoppedAt  *int64 `json:"stopped_at,omitzero"`
 
 	// SubjectType Defaults to public
 	SubjectType           string `json:"subject_type,omitzero"`
@@ -1015,7 +1017,7 @@ type AgentRequest struct {
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
 
-	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret
+	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. A rotation without it gives seven days. 0 ends it now, and also the registration access token, which could get a new secret
 	PreviousSecretKeep any      `json:"previous_secret_keep,omitzero"`
 	Purpose            string   `json:"purpose"`
 	RedirectUris       []string `json:"redirect_uris,omitzero"`
@@ -1791,7 +1793,7 @@ type ClientRegistration struct {
 	// PreviousSecretExpiresAt Read-only. An update may repeat the value that a GET returns
 	PreviousSecretExpiresAt any `json:"previous_secret_expires_at,omitzero"`
 
-	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret
+	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. A rotation without it gives seven days. 0 ends it now, and also the registration access token, which could get a new secret
 	PreviousSecretKeep any `json:"previous_secret_keep,omitzero"`
 
 	// PreviousSecretValid Read-only. An update may repeat the value that a GET returns
@@ -2819,6 +2821,12 @@ type GroupMembers struct {
 
 // IdentityProvider defines model for IdentityProvider.
 type IdentityProvider struct {
+	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
+	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
+	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
+	// Required if many customers share the issuer, as with GitHub Actions.
+	BoundClaims BoundClaims `json:"bound_claims,omitzero"`
+
 	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
 	CaCertificates string         `json:"ca_certificates,omitzero"`
 	ClaimMapping   []ClaimMapping `json:"claim_mapping,omitzero"`
@@ -2860,6 +2868,9 @@ type IdentityProvider struct {
 	// MakePartners Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`
 	MakePartners *bool `json:"make_partners,omitzero"`
 
+	// MaxUnconfirmed Seconds for which a login lasts that the provider cannot confirm
+	MaxUnconfirmed *int64 `json:"max_unconfirmed,omitzero"`
+
 	// Metadata The SAML metadata document or its HTTPS URL
 	Metadata string `json:"metadata,omitzero"`
 	Name     string `json:"name"`
@@ -2882,9 +2893,12 @@ type IdentityProvider struct {
 	// RecheckDisables Disables a user whom the provider refuses without a known cause, until she signs in there again
 	RecheckDisables *bool `json:"recheck_disables,omitzero"`
 
-	// RoleMapping Maps the provider's roles to Keyraft roles. If omitted, all roles except admin are matched by name, and they grant no scopes that start with `keyraft:`
+	// RoleMapping Maps the provider's roles to Keyraft roles
 	RoleMapping []ClaimMapping `json:"role_mapping,omitzero"`
-	RolesClaim  string         `json:"roles_claim,omitzero"`
+
+	// RolesByName Lets each role in `roles_claim` give the role of that name too, but never `admin` or a scope that starts with `keyraft:`
+	RolesByName *bool  `json:"roles_by_name,omitzero"`
+	RolesClaim  string `json:"roles_claim,omitzero"`
 
 	// Scope Defaults to `openid profile email`
 	Scope string `json:"scope,omitzero"`
@@ -2914,6 +2928,12 @@ type IdentityProviderList struct {
 
 // IdentityProviderMembers defines model for IdentityProviderMembers.
 type IdentityProviderMembers struct {
+	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
+	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
+	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
+	// Required if many customers share the issuer, as with GitHub Actions.
+	BoundClaims BoundClaims `json:"bound_claims,omitzero"`
+
 	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
 	CaCertificates string         `json:"ca_certificates,omitzero"`
 	ClaimMapping   []ClaimMapping `json:"claim_mapping,omitzero"`
@@ -2963,6 +2983,9 @@ type IdentityProviderMembers struct {
 	// MakePartners Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`
 	MakePartners *bool `json:"make_partners,omitzero"`
 
+	// MaxUnconfirmed A duration for which a login lasts that the provider cannot confirm. Defaults to 24 hours. From 24 hours on, it spares the users whose leaving SCIM or signals would report. With 0, every recheck must succeed, and without rechecks there is no limit
+	MaxUnconfirmed any `json:"max_unconfirmed,omitzero"`
+
 	// Metadata The SAML metadata document or its HTTPS URL
 	Metadata string `json:"metadata,omitzero"`
 	Name     string `json:"name,omitzero"`
@@ -2979,15 +3002,18 @@ type IdentityProviderMembers struct {
 	// Provision Creates an account for each new user at the first login
 	Provision *bool `json:"provision,omitzero"`
 
-	// RecheckAfter A duration, in seconds or such as `15m`, after which a refresh asks the provider again. 0 or omitted means never
+	// RecheckAfter A duration, in seconds or such as `15m`, after which a refresh asks the provider again. Defaults to 15 minutes with OpenID Connect, and 0 means never
 	RecheckAfter any `json:"recheck_after,omitzero"`
 
 	// RecheckDisables Disables a user whom the provider refuses without a known cause, until she signs in there again
 	RecheckDisables *bool `json:"recheck_disables,omitzero"`
 
-	// RoleMapping Maps the provider's roles to Keyraft roles. If omitted, all roles except admin are matched by name, and they grant no scopes that start with `keyraft:`
+	// RoleMapping Maps the provider's roles to Keyraft roles
 	RoleMapping []ClaimMapping `json:"role_mapping,omitzero"`
-	RolesClaim  string         `json:"roles_claim,omitzero"`
+
+	// RolesByName Lets each role in `roles_claim` give the role of that name too, but never `admin` or a scope that starts with `keyraft:`
+	RolesByName *bool  `json:"roles_by_name,omitzero"`
+	RolesClaim  string `json:"roles_claim,omitzero"`
 
 	// Scope Defaults to `openid profile email`
 	Scope string `json:"scope,omitzero"`
@@ -5839,10 +5865,13 @@ type TrustedIssuer struct {
 	// Pem Certificates or public keys, for tokens without kid
 	Pem string `json:"pem,omitzero"`
 
-	// RoleMapping Maps the issuer's roles to Keyraft roles. Unmapped roles are ignored
+	// RoleMapping Maps the issuer's roles to Keyraft roles
 	RoleMapping []ClaimMapping `json:"role_mapping,omitzero"`
 
-	// RolesClaim The claim or attribute with the roles of a subject that is not a Keyraft user. Without role_mapping, it can grant any role except admin
+	// RolesByName Lets each role in `roles_claim` give the role of that name too, but never `admin` or a scope that starts with `keyraft:`
+	RolesByName *bool `json:"roles_by_name,omitzero"`
+
+	// RolesClaim The claim or attribute with the roles of a subject that is not a Keyraft user
 	RolesClaim string `json:"roles_claim,omitzero"`
 
 	// Scopes The maximum set of scopes that the issuer's tokens can grant
@@ -5942,10 +5971,13 @@ type TrustedIssuerMembers struct {
 	// Pem Certificates or public keys, for tokens without kid
 	Pem string `json:"pem,omitzero"`
 
-	// RoleMapping Maps the issuer's roles to Keyraft roles. Unmapped roles are ignored
+	// RoleMapping Maps the issuer's roles to Keyraft roles
 	RoleMapping []ClaimMapping `json:"role_mapping,omitzero"`
 
-	// RolesClaim The claim or attribute with the roles of a subject that is not a Keyraft user. Without role_mapping, it can grant any role except admin
+	// RolesByName Lets each role in `roles_claim` give the role of that name too, but never `admin` or a scope that starts with `keyraft:`
+	RolesByName *bool `json:"roles_by_name,omitzero"`
+
+	// RolesClaim The claim or attribute with the roles of a subject that is not a Keyraft user
 	RolesClaim string `json:"roles_claim,omitzero"`
 
 	// Scopes The maximum set of scopes that the issuer's tokens can grant

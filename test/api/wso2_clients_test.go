@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -226,9 +227,18 @@ func TestNothingGivesADeletedNameBackAsASideEffect(t *testing.T) {
 	s.patch("tenants/default", 200, `{"refuse_unknown_scopes":true}`)
 	s.patchUser("alice", object{"groups": []string{"staff"}})
 	s.createMachine("job", object{"scope": "staff", "roles": []string{"staff"}})
+	for _, kind := range kinds[:2] { // as in an earlier release, whose deletions left the holders
+		s.Await(204, "DELETE", "/admin/v1/"+kind+"/staff", nil)
+	}
+	alice, err := s.node.LocalView().User("default", s.userID("alice"))
+	require.NoError(t, err)
+	alice.Roles, alice.Groups = []string{"staff"}, []string{"staff"}
+	require.NoError(t, command.Propose(s.node.Propose).Commit(t.Context(), &command.PutUser{User: alice, Expect: alice.GetGeneration()}))
+	s.Await(204, "DELETE", "/admin/v1/scopes/staff", nil)
+
 	for _, kind := range kinds {
+		s.Await(204, "DELETE", "/admin/v1/"+kind+"/unused", nil)
 		for name, status := range map[string]int{"staff": 409, "unused": 201} {
-			s.Await(204, "DELETE", "/admin/v1/"+kind+"/"+name, nil)
 			s.Expect(status, "POST", "/admin/v1/"+kind+"?once="+name, object{"name": name})
 		}
 	}

@@ -135,7 +135,7 @@ func newRoleCommand(dial dialer) *cobra.Command {
 		columns:       []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
 		changesAccess: []string{"DELETE"},
 		forceHelp:     "delete the role even if it is in use; a scope that requires it stays restricted",
-		warning:       "Its holders lose the scopes that require this role, and the access tokens that they have end.",
+		warning:       "Its holders lose it for good, with the scopes that require it, and the access tokens that they have end.",
 	}.buildCommand(dial)
 }
 
@@ -149,7 +149,7 @@ func newGroupCommand(dial dialer) *cobra.Command {
 		},
 		columns:       []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
 		changesAccess: []string{"PATCH", "DELETE"},
-		warning:       "Its members lose the roles that this group grants, and the access tokens that they have end.",
+		warning:       "Its members leave it for good and lose its roles, and the access tokens that they have end.",
 	}.buildCommand(dial)
 }
 

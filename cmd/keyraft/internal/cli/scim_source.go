@@ -23,7 +23,7 @@ func newSCIMSourceCommand(c console, dial dialer) *cobra.Command {
 			{"NAME", "name", nil}, {"ENABLED", "enabled", nil}, {"IDENTITY PROVIDER", "identity_provider", nil}, {"JOIN BY", "join_by", nil},
 			{"PROVISIONED ONLY", "provisioned_only", nil}, {"HAS TOKEN", "has_token", nil},
 		},
-		warning: "Its token stops working, and people whom it has deleted or never provisioned can sign in at the provider again. Its users and groups stay.",
+		warning: "Its token stops working. Its users and groups stay, and those whom it has kept out stay out.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()
 			f.Bool("provisioned-only", false, "set to false to undo disable-unjoined for future logins (provisioned_only)")

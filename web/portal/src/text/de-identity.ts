@@ -77,9 +77,9 @@ export const identity = {
   'access.role_help': 'Benutzer bekommen Rollen auf ihrer eigenen Seite oder durch eine Gruppe.',
   'access.delete_scope':
     'Neue Tokens und API-Schlüssel bekommen diesen Scope nicht mehr. Solange eine API oder eine andere Regel ihn nennt, können Sie ihn nicht löschen.',
-  'access.delete_role': 'Benutzer mit dieser Rolle erhalten keine neuen Tokens mit den Scopes, die sie verlangen.',
+  'access.delete_role': 'Wer sie hat, verliert sie endgültig, samt den Scopes, die sie verlangen.',
   'access.delete_role_used': 'Trotzdem löschen; die Scopes bleiben gesperrt',
-  'access.delete_group': 'Ihre Mitglieder verlieren die Rollen, die sie gibt.',
+  'access.delete_group': 'Ihre Mitglieder verlassen sie endgültig und verlieren ihre Rollen.',
 
   'issuers.title': 'Vertrauenswürdige Aussteller',
   'issuers.intro': 'Clients können Assertions und Tokens dieser Aussteller gegen Tokens von Keyraft tauschen.',
@@ -212,6 +212,7 @@ export const identity = {
   'providers.trust_auth_time': 'Eine Anmeldung dort gilt als eben erfolgt, auch wenn der Anbieter die Zeit nicht nennt',
   'providers.keep_accounts': 'Verknüpfte Konten behalten, wenn sich der Aussteller ändert',
   'providers.roles_claim': 'Claim für Rollen',
+  'providers.roles_by_name': 'Jede Rolle im Claim gibt auch die gleichnamige Rolle, außer admin',
   'providers.check_help': 'Prüft Metadaten, Signaturschlüssel und Uhr des Anbieters.',
   'providers.check_service_help': 'Prüft Metadaten, Zertifikate und Abmeldung der Anwendung.',
   'providers.delete_help':

@@ -32,8 +32,7 @@ export const scim = {
   'scim.token_make': 'Token erstellen',
   'scim.token_replace': 'Token ersetzen',
   'scim.token_replace_help': 'Die Provisionierung ruht, bis die Quelle das neue Token hat.',
-  'scim.delete_help':
-    'Ihr Token wird ungültig, und von ihr gelöschte oder nie provisionierte Personen können sich wieder über den Anbieter anmelden. Ihre Benutzer und Gruppen bleiben.',
+  'scim.delete_help': 'Ihr Token wird ungültig. Ihre Benutzer und Gruppen bleiben, und wen sie ausgesperrt hat, bleibt ausgesperrt.',
   'scim.no_provider': 'Keiner',
   'scim.managed': 'Die SCIM-Quelle {source} verwaltet diesen Benutzer und kann Ihre Änderungen überschreiben.',
   'scim.disable_help': 'Die Provisionierung stoppt. Ihre Benutzer und Gruppen bleiben.',

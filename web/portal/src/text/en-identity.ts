@@ -72,9 +72,9 @@ export const identity = {
   'access.assigned_only': 'Must be assigned by an administrator or an approver',
   'access.role_help': 'Assign a role on the user’s page or through a group.',
   'access.delete_scope': 'New tokens and API keys no longer get this scope. You cannot delete it while an API or another rule names it.',
-  'access.delete_role': 'Users with this role get no new tokens with the scopes that require it.',
+  'access.delete_role': 'Its holders lose it for good, with the scopes that require it.',
   'access.delete_role_used': 'Delete anyway; its scopes stay restricted',
-  'access.delete_group': 'The members lose the roles of this group.',
+  'access.delete_group': 'The members leave it for good, and lose its roles.',
 
   'issuers.title': 'Trusted issuers',
   'issuers.intro': 'Clients can exchange assertions and tokens from these issuers for Keyraft tokens.',
@@ -202,6 +202,7 @@ export const identity = {
   'providers.trust_auth_time': 'Treat a login as recent if the provider sends no login time',
   'providers.keep_accounts': 'Keep linked accounts when the issuer changes',
   'providers.roles_claim': 'Roles claim',
+  'providers.roles_by_name': 'Each role in the claim also gives the role of its name, except admin',
   'providers.check_help': 'Checks the provider’s metadata, signing keys and clock.',
   'providers.check_service_help': 'Checks the application’s metadata, certificates and logout support.',
   'providers.delete_help':

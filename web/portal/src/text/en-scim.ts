@@ -31,8 +31,7 @@ export const scim = {
   'scim.token_make': 'Create token',
   'scim.token_replace': 'Replace token',
   'scim.token_replace_help': 'Provisioning stops until the source has the new token.',
-  'scim.delete_help':
-    'Its token stops working, and people whom it has deleted or never provisioned can sign in at the provider again. Its users and groups stay.',
+  'scim.delete_help': 'Its token stops working. Its users and groups stay, and those whom it has kept out stay out.',
   'scim.no_provider': 'None',
   'scim.managed': 'The SCIM source {source} manages this user, and may overwrite your changes.',
   'scim.disable_help': 'Provisioning stops. Its users and groups stay.',
