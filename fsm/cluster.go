@@ -81,6 +81,9 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
 		s.PutCluster(cluster)
 	}
 	s.SetLevel(c.GetLevel())
+	for _, t := range s.Tenants() {
+		s.reviewPartners(t.GetId())
+	}
 	return command.Result{}
 }
 

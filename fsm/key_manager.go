@@ -87,6 +87,9 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Resul
 	if old != nil {
 		next.Id = old.GetId()
 		next.CreatedAt = old.GetCreatedAt()
+		next.NamedOnly = old.GetNamedOnly()
+	} else if id == 0 { // one from the bin stays as it was
+		next.NamedOnly = s.Counters().Level >= 2 && next.GetName() != state.ResidentKeyManager
 	}
 	if len(next.GetNotifyCredential()) == 0 { // only a new credential replaces it
 		next.NotifyCredential = old.GetNotifyCredential()

@@ -20,13 +20,14 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 	s.revokeAssignedScopes(api, old, next)
 
 	// The tokens may be from before the API's last change, so its present rule tells only who keeps them.
+	rule := s.RuleFor(changed.GetTenant(), changed.GetHolder(), api.Rule())
 	for _, isSandbox := range [...]bool{false, true} {
 		wasCovered := old.Access().Covers(isSandbox)
 		covered := next.Access().Covers(isSandbox) && !losesScopes(api, old, next)
 		switch {
 		case next.IsBlock() && !old.IsBlock():
 			s.revokeAudiences(changed, api.AudiencesInForce(), isSandbox)
-		case !wasCovered, covered, api.Rule().Decide(subscription.None, isSandbox) == subscription.Admitted:
+		case !wasCovered, covered, rule.Decide(subscription.None, isSandbox) == subscription.Admitted:
 		case next.Access() == subscription.None:
 			s.revokeEnded(api, api.AudiencesInForce(), old, isSandbox)
 		default:

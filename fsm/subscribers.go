@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 
@@ -30,6 +31,9 @@ func (s step) updateSubscribers(c command.Command, before *state.View) {
 		s.reviewSubscribers(tenantOf(c))
 	case len(roles)+len(scopes) > 0:
 		s.reviewSubscribersWith(tenantOf(c), roles, scopes)
+		if slices.Contains(roles, oauth.RolePartner) {
+			s.reviewPartners(tenantOf(c))
+		}
 	}
 }
 
@@ -87,6 +91,17 @@ func (s step) findMoved(c command.Command, before *state.View) (roles, scopes []
 // reviewSubscribers brings everything up to date that depends on the roles of applications' owners.
 func (s step) reviewSubscribers(tenant string) {
 	s.reviewNamed(tenant, s.LookUpAll(tenant, state.SubscriptionsByRole), s.LookUpAll(tenant, state.ForeignKeysByScope))
+	s.reviewPartners(tenant)
+}
+
+// reviewPartners brings up to date which of a tenant's applications belong to partners.
+func (s step) reviewPartners(tenant string) {
+	if s.Counters().Level < 2 {
+		return
+	}
+	for _, id := range s.ApplicationIDs(tenant, math.MaxInt) {
+		s.publishOwner(tenant, id)
+	}
 }
 
 // reviewSubscribersWith is reviewSubscribers for what depends on these roles and scopes.
@@ -156,7 +171,7 @@ func (s step) publishChanges() {
 	}
 }
 
-// publishOwner tells gateways who owns an application, since her applications share their limits (ADR 49).
+// publishOwner tells gateways who owns an application, since her applications share their limits (ADR 49), and whether she is a partner.
 func (s step) publishOwner(tenant, application string) {
 	if !s.isLive(tenant) {
 		return
@@ -165,7 +180,10 @@ func (s step) publishOwner(tenant, application string) {
 	holder := subscription.OfApplication("", application)
 	app := s.Application(tenant, application)
 	old := s.Subscriber(tenant, holder)
-	if old.GetOwner() == app.GetOwner() {
+	isOfPartner := s.belongsToPartner(app, old)
+	if isOfPartner != old.GetOfPartner() {
+		s.MarkPartner(tenant, holder, isOfPartner)
+	} else if old.GetOwner() == app.GetOwner() {
 		return
 	}
 
@@ -174,8 +192,21 @@ func (s step) publishOwner(tenant, application string) {
 		s.emitDeleted(tenant, state.KindSubscriber, holder)
 		return
 	}
-	s.PutSubscriber(&state.Subscriber{Tenant: tenant, Name: holder, Holder: holder, Owner: app.GetOwner()})
+	s.PutSubscriber(&state.Subscriber{Tenant: tenant, Name: holder, Holder: holder, Owner: app.GetOwner(), OfPartner: isOfPartner})
 	s.emitChanged(tenant, state.KindSubscriber, holder)
+}
+
+// belongsToPartner reports whether the owner of an application is a partner. published is its row so far. Both may be nil.
+func (s step) belongsToPartner(app *state.Application, published *state.Subscriber) bool {
+	if s.Counters().Level < 2 {
+		return false
+	}
+
+	owner, _ := s.findOwner(app)
+	if owner == nil { // her team goes on with it, and must gain nothing by her deletion
+		return published.GetOfPartner() && published.GetOwner() == app.GetOwner()
+	}
+	return s.IsPartner(owner)
 }
 
 // publishKeys publishes the clients of an application's keys, in its own tenant and in those that it is shared with.

@@ -2,9 +2,12 @@ package gateway
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -80,8 +83,28 @@ func cutToPath(target string) string {
 }
 
 func appendText(line []byte, key, value string) []byte {
+	start := len(line) + len(key)
 	line, _ = jsontext.AppendQuote(append(line, key...), value) // it has replaced what is not UTF-8
+	if !strings.ContainsFunc(value, misleadsReader) {
+		return line
+	}
+
+	quoted := string(line[start:])
+	line = line[:start]
+	for _, c := range quoted {
+		if misleadsReader(c) {
+			line = fmt.Appendf(line, `\u%04x`, c)
+		} else {
+			line = utf8.AppendRune(line, c)
+		}
+	}
 	return line
+}
+
+// misleadsReader reports whether JSON allows a character as it is, although it reorders a line on the screen, ends it, or controls a
+// terminal.
+func misleadsReader(c rune) bool {
+	return c >= 0x7f && (unicode.IsControl(c) || unicode.In(c, unicode.Bidi_Control, unicode.Zl, unicode.Zp))
 }
 
 // appendSeconds writes six decimals. A float would take several times as long.

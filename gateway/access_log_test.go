@@ -141,3 +141,9 @@ func TestDurationsHaveSixDecimals(t *testing.T) {
 	assert.Equal(t, "0.000000", string(appendSeconds(nil, "", 0)))
 	assert.Equal(t, "61.012500", string(appendSeconds(nil, "", time.Minute+1012500*time.Microsecond)))
 }
+
+func TestALineHoldsNoCharacterThatReordersIt(t *testing.T) {
+	const text = "/a\u202egnp.exe\u2066\u009b\u2028/ü"
+	line := appendText(nil, `"path":`, text)
+	assert.Equal(t, `"path":"/a\u202egnp.exe\u2066\u009b\u2028/ü"`, string(line))
+}

@@ -111,6 +111,7 @@ func (s *Server) addAPIKey(in *inputs, r *core.Request) (problem string) {
 		return twoKeys
 	}
 	r.ClientAddress = in.reportedAddress()
+	r.ForwardedFor = in.address.earlier
 	return ""
 }
 

@@ -12,11 +12,11 @@ func FuzzPickAddress(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, forged string) {
-		one := pickAddress([]string{forged + ", ::ffff:192.0.2.7"}, 1)
-		two := pickAddress([]string{forged, "192.0.2.7:4711, 10.0.0.2"}, 2)
+		one, _ := pickAddress([]string{forged + ", ::ffff:192.0.2.7"}, 1)
+		two, _ := pickAddress([]string{forged, "192.0.2.7:4711, 10.0.0.2"}, 2)
 		assert.Equal(t, "192.0.2.7", one.String())
 		assert.Equal(t, one, two)
-		got := pickAddress([]string{"192.0.2.7"}, 2)
+		got, _ := pickAddress([]string{"192.0.2.7"}, 2)
 		assert.False(t, got.IsValid(), "a list that is too short gives %v", got)
 	})
 }

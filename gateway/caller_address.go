@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 const headerForwardedFor = "X-Forwarded-For"
@@ -19,6 +21,7 @@ type addressSource struct {
 
 	isRead   bool
 	reported netip.Addr
+	earlier  string // the addresses that this one has reported in turn, with commas between them
 }
 
 // callerAddress returns the caller's address, as trusted_hops gives it. If the trusted proxies have reported none, it is that of
@@ -28,9 +31,9 @@ func (in *inputs) callerAddress() netip.Addr {
 		return reported.WithZone("")
 	}
 	if in.proxy != nil {
-		return parseAddress(in.proxy.String()).WithZone("")
+		return match.ParseAddress(in.proxy.String()).WithZone("")
 	}
-	return parseAddress(in.peer).WithZone("")
+	return match.ParseAddress(in.peer).WithZone("")
 }
 
 // reportedAddress returns the address that the outermost trusted proxy has seen, or the zero value. Only this may open a door,
@@ -45,13 +48,16 @@ func (in *inputs) reportedAddress() netip.Addr {
 	name, hops := source.server.addressHeader(), source.server.trustedHops()
 	switch {
 	case source.check != nil:
-		source.reported = pickAddress(listEnvoyAddresses(source.check, name), hops)
+		source.reported, source.earlier = pickAddress(listEnvoyAddresses(source.check, name), hops)
+		if hops == 1 && source.reported.IsLoopback() { // for such a peer, Envoy has added its own machine's address
+			_, source.earlier = pickAddress([]string{source.earlier}, 1)
+		}
 	case in.forwarded != nil:
-		source.reported = pickAddress(peekAll(in.forwarded, name), hops)
-	case hops == 1: // our own proxy is the last of the trusted hops, so no header counts
-		source.reported = parseAddress(in.peer)
+		source.reported, source.earlier = pickAddress(peekAll(in.forwarded, name), hops)
+	case hops == 1: // our own proxy is the last of the trusted hops, so no header opens a door
+		source.reported, source.earlier = match.ParseAddress(in.peer), strings.Join(source.header.Values(name), ",")
 	default:
-		source.reported = pickAddress(source.header.Values(name), hops-1)
+		source.reported, source.earlier = pickAddress(source.header.Values(name), hops-1)
 	}
 	return source.reported
 }
@@ -65,7 +71,7 @@ func listEnvoyAddresses(check *authv3.AttributeContext, name string) []string {
 	}
 
 	peer := check.GetSource().GetAddress().GetSocketAddress().GetAddress()
-	if last := pickAddress(lines, 1); last.IsValid() && last == parseAddress(peer) {
+	if last, _ := pickAddress(lines, 1); last.IsValid() && last == match.ParseAddress(peer) {
 		return lines
 	}
 	return append(lines, peer)
@@ -77,22 +83,12 @@ func (s *Server) trustedHops() int { return max(s.cfg.TrustedHops, 1) }
 
 // pickAddress returns the address that the outermost of `hops` proxies has added to a comma-separated list.
 // Each proxy adds its peer at the end, so the client controls only the entries before that address. The result
-// is the zero value if the entry is missing or invalid.
-func pickAddress(lines []string, hops int) netip.Addr {
+// is the zero value if the entry is missing or invalid. earlier has those entries.
+func pickAddress(lines []string, hops int) (address netip.Addr, earlier string) {
 	rest := strings.Join(lines, ",")
 	for ; hops > 1; hops-- {
 		rest = rest[:max(strings.LastIndexByte(rest, ','), 0)]
 	}
-	return parseAddress(rest[strings.LastIndexByte(rest, ',')+1:])
-}
-
-// parseAddress parses an IP address with or without a port. It returns the zero value for other text.
-func parseAddress(text string) netip.Addr {
-	text = strings.Trim(text, " \t")
-	if strings.HasPrefix(text, "[") || strings.Count(text, ":") == 1 {
-		withPort, _ := netip.ParseAddrPort(text)
-		return withPort.Addr().Unmap()
-	}
-	address, _ := netip.ParseAddr(text)
-	return address.Unmap()
+	comma := strings.LastIndexByte(rest, ',')
+	return match.ParseAddress(rest[comma+1:]), rest[:max(comma, 0)]
 }

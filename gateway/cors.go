@@ -31,6 +31,7 @@ type corsWriter struct {
 	http.ResponseWriter
 	isMCP    bool
 	cookies  bool   // the page may send cookies
+	isOwn    bool   // the page is at the API's own origin
 	allowed  string // the value of Access-Control-Allow-Origin, or "" if the request is from no page that may call
 	getsID   bool   // the next writer adds a request ID
 	hasBegun bool   // the final status is written
@@ -54,6 +55,7 @@ func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route core
 	case listsOrigins && origin != "" && isListed(api, origin):
 		c.allowed = origin
 		c.cookies = api.CORS.Cookies
+		c.isOwn = isOwnOrigin(api, origin)
 	case origin != "" && r.Header["Cookie"] == nil && p.router.IsPortalOrigin(origin):
 		c.allowed = origin
 	case !listsOrigins:
@@ -85,7 +87,8 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 
 	preflight := r.Method == http.MethodOptions && in.hasPreflightHeaders()
 	// Libraries for WebSockets send the server's own origin. It stays in the request, since the caller chooses Host.
-	foreignSocket := in.upgrades && !strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
+	isSameHost := strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
+	foreignSocket := in.upgrades && !isSameHost
 	if (preflight || foreignSocket || c.isMCP) && c.allowed == "" {
 		p.writeRefusal(c, in, &core.Refusal{
 			Reason: WrongOrigin, Status: http.StatusForbidden,
@@ -100,6 +103,9 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 
 	if c.isNamed() { // many backends refuse every origin that they do not know themselves
 		delete(r.Header, "Origin")
+	}
+	if c.isNamed() && !c.cookies && !c.isOwn && !isSameHost { // without Origin, the backend cannot see that they come from another site
+		delete(r.Header, "Cookie")
 	}
 	return true
 }

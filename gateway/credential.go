@@ -10,10 +10,9 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptrace"
-	"net/textproto"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -27,10 +26,17 @@ const maxCredential = 16 << 10 // bytes
 
 // These choose for which of a credential's accounts a provider acts, and which one pays.
 var (
-	accountHeaders    = []string{"OpenAI-Organization", "OpenAI-Project", "X-Goog-User-Project"}
+	accountHeader = regexp.MustCompile(`(?i)^(?:x-)?(?:openai|anthropic|goog|stripe|hf)-(?:.*-)?` +
+		`(?:organization|org|project|workspace|account|tenant|team|user|context|bill)(?:-|$)`)
 	accountParameters = []string{"$userProject", "userProject", "$user_project", "$httpHeaders"} // Google's system parameters
 	accountProtocols  = []string{"openai-organization.", "openai-project."}                      // prefixes, in OpenAI's Realtime API
 )
+
+// addressHeaders are those in which proxies and content networks report a caller's address.
+var addressHeaders = []string{
+	headerForwardedFor, "True-Client-IP", "X-Client-IP", "X-Cluster-Client-IP", "CF-Connecting-IP", "Fastly-Client-IP",
+	"CloudFront-Viewer-Address", "X-Azure-ClientIP", "X-Envoy-External-Address", "X-Original-Forwarded-For",
+}
 
 var errCredentialRefused = errors.New("the backend answers 401; check backend_credential_file and backend_credential_header")
 
@@ -161,6 +167,21 @@ func removeAccount(r *http.Request) {
 	}
 }
 
+// hideCaller takes out of a request for a backend what the API has not asked for by name: who calls, from where, and her cookies.
+func hideCaller(header http.Header, who *core.Identity, api *match.API) {
+	for _, h := range who.Headers() {
+		if h.Name != "X-Keyraft-Key-Type" { // or the backend could take a sandbox key for a real one
+			header.Del(h.Name)
+		}
+	}
+	for _, name := range addressHeaders {
+		header.Del(name)
+	}
+	if !api.CORS.Cookies {
+		header.Del("Cookie")
+	}
+}
+
 // warnOfDeveloper logs once for each API that its developer can use the credential that the API is about to get.
 func (p *proxy) warnOfDeveloper(api *match.API) {
 	if api == nil || !api.Backend.HasDeveloper {
@@ -182,12 +203,7 @@ type credentialTransport struct {
 // would take it for a verdict on its own.
 func (t credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	value := t.credential.readValue()
-	// This hook runs before that of ReverseProxy, which sends the same headers to the client.
-	trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
-		clear(header)
-		return nil
-	}}
-	r = r.Clone(httptrace.WithClientTrace(r.Context(), trace))
+	r = withoutInterimHeaders(r)
 	removeAccount(r)
 	r.Header.Set(t.credential.header, value)
 	r.Header.Set("Accept-Encoding", "identity") // so that the type of an error can be read

@@ -141,14 +141,13 @@ func (s *Server) addAPIHeaders(ctx context.Context, in *inputs, r *core.Request,
 			return asRefusal(err)
 		}
 	}
-	if !in.canRemove && len(in.listForgedClaims()) > 0 {
+	if !in.canRemove && len(in.claimHeaders) > 0 { // the proxy may copy only the headers that somebody has listed
 		return newBadRequest("the request has an " + match.ClaimHeaderPrefix + " header, which only the gateway may set; leave it out")
 	}
 	if slices.ContainsFunc(in.oddNames, func(name string) bool { return core.IsAmong(name, in.ofAPI) }) {
 		return newBadRequest(aliasProblem)
 	}
 	for _, h := range in.ofAPI {
-		// Proxies copy our own headers by their prefix, but one that the API has named only if somebody has listed it.
 		if in.forwarded != nil && len(in.forwarded.Peek(h.Name)) > 0 && !core.IsBackendHeader(h.Name) {
 			return newBadRequest("the request has the header " + h.Name + ", which only the gateway may set; leave it out")
 		}

@@ -38,6 +38,17 @@ func (p *proxy) findPublicOrigin(r *http.Request, route core.Route) (scheme, hos
 	return scheme, strings.ToLower(r.Host)
 }
 
+// chooseHost returns the Host for a backend, or "" for its own. A caller who chose it could reach any site of that server.
+func chooseHost(r *http.Request, in *inputs, route core.Route) string {
+	switch {
+	case !route.API.Backend.KeepHost:
+		return "" // local MCP servers accept only their own host, as a defense against DNS rebinding
+	case route.Origin != "" || route.API.Address != "":
+		return in.values[inHost] // from findPublicOrigin
+	}
+	return r.Host
+}
+
 // pickScheme returns the scheme that the outermost of `hops` proxies has reported, or "". Most of them replace the header, and a
 // few add to it.
 func pickScheme(lines []string, hops int) string {

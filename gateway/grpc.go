@@ -76,7 +76,7 @@ func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckReq
 		return buildDenied(response), nil
 	}
 	a.server.recordCall(&in, http.StatusOK)
-	return buildOK(who, &in, check.GetAttributes().GetRequest().GetHttp()), nil
+	return a.server.buildOK(who, &in, check.GetAttributes().GetRequest().GetHttp()), nil
 }
 
 // readCheck copies the client's headers, method and URL, and the route's API name, from an Envoy ext_authz
@@ -97,6 +97,7 @@ func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
 		in.problem = "the context extension api is empty; name one API"
 	}
 	in.values[inAPI] = api
+	in.replacesCredentials = extensions[parameterCredentials] != ""
 	in.values[inTenant] = cmp.Or(extensions[extensionTenant], in.values[inTenant])
 	if s.cfg.ClientCertHeader == "" {
 		in.values[inCertificate] = attributes.GetSource().GetCertificate() // with include_peer_certificate
@@ -124,7 +125,7 @@ func headerValues(request *authv3.AttributeContext_HttpRequest, name string) (va
 
 // buildOK returns the response that lets a request pass. Envoy overwrites or removes each header for the backend, so
 // that no value from the client remains. It also removes a token from the API's own places.
-func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_HttpRequest) *authv3.CheckResponse {
+func (s *Server) buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_HttpRequest) *authv3.CheckResponse {
 	identity := who.Headers()
 	allowed := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(identity))}
 	replace := func(name, value string) {
@@ -160,7 +161,13 @@ func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_Ht
 		allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, exposed)
 	}
 
-	if in.source.Header != "" && !in.call.PassesToken() {
+	values := func(name string) []string { return headerValues(request, name) }
+	if cookies, found := core.CutOwnCookies(values("Cookie")); found {
+		replace("Cookie", cookies)
+	}
+	if in.replacesCredentials {
+		allowed.HeadersToRemove = append(allowed.HeadersToRemove, s.listWithheld(in, values)...)
+	} else if in.source.Header != "" && !in.call.PassesToken() {
 		replace(in.source.Header, "")
 	}
 	if in.source.WebSocket {

@@ -78,6 +78,7 @@ type inputs struct {
 	problem  string // why the request is ambiguous; empty if it is not
 	mcp      *core.MCPRequest
 	upgrades bool // the request asks for another protocol
+	isSocket bool // that protocol is WebSocket. Some clients offer h2c or TLS with every request, and go on without
 	isGRPC   bool
 	isForMCP bool // our own proxy has found that the API is an MCP server
 
@@ -93,6 +94,8 @@ type inputs struct {
 	oddNames     []string         // of the client's headers that have a sign other than a hyphen
 	canRemove    bool             // the answer can remove headers of the client, and not only replace them
 	ofAPI        []core.Header    // for the backend, once the request is accepted
+
+	replacesCredentials bool // the proxy asks which of the caller's credentials and cookies the backend gets
 
 	forwarded *fasthttp.RequestHeader // the client's headers, if another proxy has sent them by HTTP
 
@@ -136,8 +139,16 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 	if equalName(name, "Content-Type") {
 		in.isGRPC = isGRPCType(value)
 	}
-	if equalName(name, "Upgrade") || equalName(name, "Sec-WebSocket-Key") { // proxies keep the first to themselves
+	if equalName(name, "Upgrade") {
 		in.upgrades = true
+		in.isSocket = in.isSocket || strings.Contains(strings.ToLower(string(value)), "websocket")
+	}
+	if equalName(name, "Sec-WebSocket-Key") || equalName(name, "Sec-WebSocket-Version") { // proxies keep Upgrade to themselves
+		in.upgrades = true
+		in.isSocket = true
+	}
+	if equalName(name, headerCredentials) {
+		in.replacesCredentials = true
 	}
 
 	if match.IsMCPHeader(name) {
@@ -278,6 +289,8 @@ func (s *Server) buildRequest(in *inputs) (r core.Request, problem string) {
 
 	r.MCP = in.mcp
 	r.Preflight = !s.cfg.CheckPreflights && r.Method == "OPTIONS" && in.hasPreflightHeaders()
+	r.FiltersPreflight = in.peer != ""
+	r.WebSocket = in.isSocket
 
 	certs, err := clientcert.ParseHeader(v[inCertificate])
 	if err != nil {

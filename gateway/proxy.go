@@ -391,9 +391,13 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 		}
 	}
 
-	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
+	credential := p.findCredential(route)
+	if credential != nil && mayCarryCredential(&request, who) {
 		p.warnOfDeveloper(route.API)
 		backend.transport = credentialTransport{backend.transport, credential}
+	}
+	if who.Anonymous && request.Preflight {
+		backend.transport = preflightTransport{backend.transport}
 	}
 
 	guard, err := p.startGuard(ctx, w, r, backend, request)
@@ -427,6 +431,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			replaceFigures(response, in)
 			addDeprecation(response, in)
 			preventBuffering(response)
+			core.RefuseOwnCookies(response)
 
 			if meter != nil {
 				meter.watch(response)
@@ -444,9 +449,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 		Rewrite: func(pr *httputil.ProxyRequest) {
 			// ReverseProxy has dropped from its own copy of the query whatever Go cannot parse.
 			pr.Out.URL = cmp.Or(endpoint, route.RequestURL(pr.In.URL))
-			if !route.API.Backend.KeepHost {
-				pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
-			}
+			pr.Out.Host = chooseHost(pr.In, in, route)
 			if pr.Out.Body != nil && pr.Out.GetBody != nil {
 				// ReverseProxy hides that the body is in memory. The transport would send the headers in a packet of their own.
 				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
@@ -462,6 +465,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 				restoreAuthorization(pr.Out.Header, pr.In.Header, in.source)
 			}
 			setForwarded(pr.Out.Header, in, route)
+			if credential != nil && route.API.Backend.HidesCaller {
+				hideCaller(pr.Out.Header, who, route.API)
+			}
 
 			if meter != nil {
 				pr.Out = pr.Out.WithContext(meter.Prepare(pr.Out.Context(), pr.Out.Header))
@@ -553,7 +559,7 @@ func (p *proxy) replaceHeaders(out *http.Request, route core.Route) {
 		begins := func(prefix string) bool { return equalName(plain[:min(len(plain), len(prefix))], prefix) }
 
 		removed := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is) || is(route.API.Token.Header)
-		ofCredential := credential != nil && (is(credential.header) || slices.ContainsFunc(accountHeaders, is))
+		ofCredential := credential != nil && (is(credential.header) || accountHeader.MatchString(plain))
 		// The backend must see the MCP headers that selected the rule.
 		repeatsKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
 		if removed || begins("X-Forwarded-") || ofCredential || repeatsKey {

@@ -16,6 +16,7 @@ func (s *Server) handleValidate(c *fasthttp.RequestCtx, path string) {
 		in.isAtCounted = true
 	}
 	s.readHeaders(c, &in)
+	in.replacesCredentials = in.replacesCredentials || c.QueryArgs().Has(parameterCredentials)
 	readAPIParameter(c, &in)
 	if in.values[inMethod] == "" && c.IsOptions() && in.hasPreflightHeaders() {
 		in.values[inMethod] = fasthttp.MethodOptions // the proxy has kept the client's method
@@ -98,6 +99,9 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	setIdentityHeaders(c, who)
 	for _, h := range in.ofAPI {
 		c.Response.Header.Add(h.Name, h.Value)
+	}
+	if in.replacesCredentials {
+		s.addCredentials(c, in)
 	}
 	for _, h := range in.figures {
 		c.Response.Header.Add(h.Name, h.Value)

@@ -35,6 +35,9 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 		out.MaxTokenLifetime = m.TokenLifetime()
 		out.JWTsWithoutIss = m.GetJwtsWithoutIss()
 	}
+	if m.GetNamedOnly() {
+		out.Requires = []string{wire.FeatureOpenTo}
+	}
 	out.TokenType = cmp.Or(out.TokenType, "direct")
 	if ids := settingOf(m, "client_id").GetValues(); len(ids) > 0 { // a secret setting has no Values
 		out.OwnClientID = ids[0]
@@ -99,6 +102,13 @@ func pemToJWKS(text, alg string) []byte {
 func PublishedAPI(a *state.API) wire.API {
 	out := publishedOperations(a)
 	out.Subscription = a.Rule()
+	if named := a.GetOpenTo(); named != nil {
+		out.OpenTo = &match.OpenTo{}
+		for _, ref := range named.GetKeyManagers() {
+			out.OpenTo.KeyManagerIDs = append(out.OpenTo.KeyManagerIDs, ref.GetId())
+		}
+	}
+	out.ChecksPreflights = a.GetChecksPreflights()
 	out.AssignedOnly = a.GetAssignedScopes()
 	out.Deprecation = publishedDeprecation(a)
 	if len(a.GetAllowedOrigins()) > 0 {
@@ -136,9 +146,15 @@ func escapeLink(link string) string {
 	return escaped.String()
 }
 
-// PublishedAPIWithPlans is PublishedAPI with the plans that the API offers. find reads a plan.
-func PublishedAPIWithPlans(a *state.API, find func(tenant, name string) (*state.Plan, error)) (wire.API, error) {
+// PublishedAPIWithPlans is PublishedAPI with the plans that the API offers. find reads a plan. An open API is closed to gateways that
+// lack wire.FeatureOpenTo only if v has somebody whom they would wrongly admit.
+func PublishedAPIWithPlans(v *state.View, a *state.API, find func(tenant, name string) (*state.Plan, error)) (wire.API, error) {
 	out := PublishedAPI(a)
+	if v.AdmitsFewerThanUnnamed(a) {
+		out.OpenTo.IsNarrower = true
+		out.Requires = out.UsedFeatures()
+	}
+
 	for _, name := range a.GetPlans() {
 		plan, err := find(a.GetTenant(), name)
 		if err != nil {
@@ -177,7 +193,7 @@ func publishedOperations(a *state.API) wire.API {
 	out.Address = a.GetAddress()
 	out.Backend = match.Backend{
 		Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt(), Audience: a.GetBackendAudience(), PassToken: a.GetPassToken(),
-		KeepHost: a.GetKeepHost(), TimeoutSeconds: a.GetBackendTimeout(), HasDeveloper: a.GetOwner() != "",
+		KeepHost: a.GetKeepHost(), TimeoutSeconds: a.GetBackendTimeout(), HasDeveloper: a.GetOwner() != "", HidesCaller: a.GetHidesCaller(),
 	}
 	if !a.GetUnconfirmed() {
 		out.Backend.URL = a.GetBackend()
@@ -196,6 +212,7 @@ func publishedOperations(a *state.API) wire.API {
 		out.Operations = append(out.Operations, wire.Operation{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
 			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(), UsersOnly: r.GetUsersOnly(), RatePerAddress: r.GetRatePerAddress().Rule(),
+			NoWebSocket: r.GetNoWebsocket(), WithoutSlash: r.GetWithoutSlash(),
 		})
 	}
 	if a.IsMCP() {

@@ -10,5 +10,6 @@ func PublishedSubscriber(s *state.Subscriber) *match.Subscriber {
 	return &match.Subscriber{
 		Tenant: s.GetTenant(), Name: s.GetName(), Holder: s.GetHolder(), Sandbox: s.GetSandbox(), Suspended: s.GetSuspended(),
 		Limited: s.GetLimited(), Scopes: s.GetScopes(), Withheld: s.GetWithheld(), ForUsers: s.GetForUsers(), Owner: s.GetOwner(),
+		OfPartner: s.GetOfPartner(),
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -147,7 +148,7 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 
 	who, err := s.findCaller(c)
 	if err == nil {
-		err = who.CheckAPI(s.api.GetName(), s.api.Rule())
+		err = who.CheckAPI(s.api.GetName(), s.ruleFor(c, who))
 	}
 	if refusal, ok := errors.AsType[*policy.APIRefusal](err); ok {
 		return rights{refusal: string(refusal.Verdict)}, nil
@@ -161,6 +162,18 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 	r.ownScope = strings.Join(slices.DeleteFunc(own, ignored), " ")
 	r.userScope = strings.Join(slices.DeleteFunc(user, ignored), " ")
 	return r, err
+}
+
+// ruleFor returns what the API asks of a caller. An open one may not be open to another server's client that is no application's key.
+func (s *version) ruleFor(c caller, who *policy.Caller) subscription.Rule {
+	rule := s.api.Rule()
+	if _, application := subscription.ApplicationIn(who.Holders[len(who.Holders)-1]); application != "" || c.client.KeyManager == 0 {
+		return rule
+	}
+
+	isOpenTo := func(m *state.KeyManager) bool { return m.GetId() == c.client.KeyManager && s.api.IsOpenToClientsOf(m) }
+	rule.Required = rule.Required || !slices.ContainsFunc(s.v.KeyManagers(s.id), isOpenTo)
+	return rule
 }
 
 // findTokenKinds returns rights that say whether the caller can have a token for itself, and one for a user.

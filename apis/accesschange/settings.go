@@ -20,6 +20,7 @@ import (
 // publicNames has the fields that the admin API calls otherwise.
 var publicNames = map[string]string{
 	"key_header": "api_key_header", "key_query": "api_key_query", "introspect": "self_validate_jwt", "certificates_kind": "certificates",
+	"checks_preflights": "pass_preflights", "hides_caller": "pass_identity",
 }
 
 // risk is a changed setting that may cost callers an API.
@@ -48,7 +49,29 @@ func listAPIRisks(old, next *state.API) (risks []risk) {
 	if lowersAddressRate(old, next) {
 		risks = append(risks, risk{"rate_per_address", anybody})
 	}
+	for _, mark := range listLostMarks(old, next) {
+		risks = append(risks, risk{mark, anybody})
+	}
 	return risks
+}
+
+// listLostMarks returns the members by which an operation that stays refuses handshakes or a final slash, which it has let pass.
+func listLostMarks(old, next *state.API) (marks []string) {
+	before := map[string]*state.Operation{}
+	for _, o := range old.GetOperations() {
+		before[o.Key()] = o
+	}
+
+	for _, o := range next.GetOperations() {
+		earlier := before[o.Key()]
+		if earlier.GetPublic() && !earlier.GetNoWebsocket() && o.GetNoWebsocket() {
+			marks = append(marks, "websocket")
+		}
+		if earlier != nil && !earlier.GetWithoutSlash() && o.GetWithoutSlash() {
+			marks = append(marks, "without_slash")
+		}
+	}
+	return marks
 }
 
 // lowersAddressRate reports whether a public operation gets a lower rate than its requests have had.
@@ -101,6 +124,10 @@ func takesNothing(field string, old, next *state.API) bool {
 		return len(old.GetAllowedOrigins()) > 0 && keepsAll(old.GetAllowedOrigins(), next.GetAllowedOrigins())
 	case "allow_cookies":
 		return next.GetAllowCookies()
+	case "checks_preflights":
+		return !next.GetChecksPreflights()
+	case "hides_caller":
+		return !next.GetHidesCaller()
 	}
 	return false
 }

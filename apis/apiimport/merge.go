@@ -128,9 +128,11 @@ func (m *merger) mergeOperations(in Import) {
 		change := Change{Kind: "operation", Name: name, Before: Describe(operation), After: Describe(wanted)}
 		m.remember(key, change.After)
 
-		if wanted.Public { // no document has a rate
+		if wanted.Public { // no document has a rate, or speaks of WebSockets
 			wanted.RatePerAddress = operation.RatePerAddress
+			wanted.NoWebSocket = operation.NoWebSocket || !operation.Public
 		}
+		wanted.WithoutSlash = operation.WithoutSlash
 		if m.decide(key, change, in.Overwrite || len(in.Stored.Operations) == 0) {
 			operation = wanted
 		}

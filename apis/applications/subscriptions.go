@@ -271,6 +271,9 @@ func (s *Service) Subscribe(
 	if api == nil {
 		return out, result, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
 	}
+	if err := checkOpenToPartners(v, dev, app, api); err != nil {
+		return out, result, err
+	}
 
 	c := &command.RequestSubscription{
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,

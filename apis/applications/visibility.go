@@ -13,7 +13,7 @@ type Viewer struct {
 	v          *state.View
 	dev        *Developer
 	isStranger bool            // she has no account
-	subscribed map[string]bool // by the name of the API; nil until a hidden API needs it
+	subscribed map[string]bool // whether it was granted, by the name of the API; nil until a hidden API needs it
 	err        error
 }
 
@@ -21,7 +21,8 @@ type Viewer struct {
 func NewViewer(v *state.View, dev *Developer) *Viewer { return &Viewer{v: v, dev: dev} }
 
 // Sees reports whether the API's visibility includes the developer. A subscription of one of her applications counts in every
-// state, because she needs the API's contact most while it waits or is blocked. Check Err afterwards.
+// state, because she needs the API's contact most while it waits or is blocked. For a partner, an API that is not opened to
+// partners needs one that was granted. Check Err afterwards.
 func (w *Viewer) Sees(api *state.API) bool {
 	if w.isStranger {
 		return api.IsReadableByAll()
@@ -30,7 +31,7 @@ func (w *Viewer) Sees(api *state.API) bool {
 		return true
 	}
 
-	offered := !w.dev.Partner || api.GetPartners() || api.IsOpen()
+	offered := !w.dev.Partner || api.IsOpenToPartners()
 	if offered && (!api.IsHidden() || slices.ContainsFunc(api.GetVisibleRoles(), w.hasRole)) {
 		return true
 	}
@@ -38,7 +39,8 @@ func (w *Viewer) Sees(api *state.API) bool {
 	if w.subscribed == nil {
 		w.readSubscriptions()
 	}
-	return w.subscribed[api.GetName()]
+	isGranted, hasRecord := w.subscribed[api.GetName()]
+	return isGranted || hasRecord && offered
 }
 
 // Err returns the error of a read that has failed, and may have made Sees return false.
@@ -59,7 +61,7 @@ func (w *Viewer) readSubscriptions() {
 			found, _, err := w.v.FindSubscriptions(tenant, "", app.HolderIn(tenant), state.Query{Limit: math.MaxInt}, all)
 			w.err = errors.Join(w.err, err)
 			for _, s := range found {
-				w.subscribed[s.GetApi()] = true
+				w.subscribed[s.GetApi()] = w.subscribed[s.GetApi()] || s.GetGranted() != nil
 			}
 		}
 	}
@@ -75,4 +77,21 @@ func (w *Viewer) FindAPI(name string) (*state.API, error) {
 		return api, nil
 	}
 	return nil, w.err
+}
+
+// checkOpenToPartners refuses a request by a partner, or for her application, at an API that is not opened to partners. She may see it
+// for a subscription that she has, but only an administrator gives her more.
+func checkOpenToPartners(v *state.View, dev *Developer, app *state.Application, api *state.API) error {
+	if dev.Admin || api.IsOpenToPartners() {
+		return nil
+	}
+
+	_, owner, err := v.ApplicationAndOwner(app.GetTenant(), app.GetId())
+	if err != nil {
+		return err
+	}
+	if dev.Partner || v.IsPartner(owner) {
+		return &Refused{CodeForbidden, "this API is not opened to partners; ask an administrator for the subscription"}
+	}
+	return nil
 }

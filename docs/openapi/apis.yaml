@@ -81,7 +81,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Cursor'
         - $ref: 'common.yaml#/components/parameters/Search'
         - {name: unconfirmed, in: query, description: Return only APIs that wait for an administrator's confirmation, schema: {type: boolean}}
-        - {name: open, in: query, description: Return only the enabled APIs that need no subscription, schema: {type: boolean}}
+        - {name: open, in: query, description: 'Return only the enabled APIs that need no subscription, not even of a partner', schema: {type: boolean}}
         - $ref: 'common.yaml#/components/parameters/Consistency'
       responses:
         '200':
@@ -530,6 +530,8 @@ components:
         closed: {type: boolean, description: 'If true, every request is refused, even if a wider operation would allow it'}
         users_only: {type: boolean, description: 'If true, the token must stand for a user. API keys and the tokens of clients and workloads are refused'}
         rate_per_address: {$ref: 'plans.yaml#/components/schemas/PlanRate'}
+        websocket: {type: boolean, description: 'If true, a public operation also takes a WebSocket handshake'}
+        without_slash: {type: boolean, description: 'Only with the path /. If true, it stands for the context alone, and /* decides about the context with a final slash'}
     ScopeSets:
       description: Instead of `scopes`. A token needs all scopes of any one set
       type: array
@@ -561,6 +563,8 @@ components:
         visible_roles: {type: array, maxItems: 100, items: {type: string}}
         partners: {$ref: '#/components/schemas/APIMembers/properties/partners'}
         public_docs: {$ref: '#/components/schemas/APIMembers/properties/public_docs'}
+        open_to: {$ref: '#/components/schemas/APIMembers/properties/open_to'}
+        any_audience: {$ref: '#/components/schemas/APIMembers/properties/any_audience'}
         overwrite: {type: boolean, description: 'If true, the document also replaces what was changed by hand'}
         dry_run: {type: boolean, description: 'If true, nothing is stored'}
     APIChange:
@@ -623,8 +627,8 @@ components:
           title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
           visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
           visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
-          partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
-          public_docs: {type: boolean, description: 'Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open'}
+          partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them, and can call it if it is open. Otherwise only an administrator can subscribe them'}
+          public_docs: {type: boolean, description: 'Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners`'}
           deprecated: {type: boolean, description: 'It takes no new subscribers, and tells its callers so. A sunset needs this'}
           sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
           succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
@@ -638,7 +642,9 @@ components:
               - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
           operations: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIOperation'}, description: 'If the list is not empty, requests that match no operation are rejected'}
           enabled: {type: boolean, description: 'If false, all tokens are rejected for this API. Its developer cannot undo an administrator''s disabling'}
-          subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
+          subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to the tenant''s own clients and its applications'' keys'}
+          open_to: {type: array, maxItems: 2000, items: {type: string, minLength: 1, maxLength: 255}, description: 'Only for an open API: the other key managers whose every client may call it. It needs an `audience`, or `any_audience`'}
+          any_audience: {type: boolean, description: '`open_to` counts although the API has no audience, so any token of those servers passes that names no particular API. It is left out where it has no effect'}
           subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
           plans: {type: array, maxItems: 20, items: {type: string}, description: The plans that it offers. Without any there is no limit}
           default_plan: {type: string, description: 'For callers for whom no approver has picked one. The default is the first of `plans`'}
@@ -649,14 +655,16 @@ components:
           api_key_query: {type: string, description: 'Query parameters that may hold an API key, up to eight with commas between them. By default, there are none'}
           allowed_origins: {type: array, maxItems: 100, items: {type: string, minLength: 1}, description: "The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend"}
           allow_cookies: {type: boolean, description: 'If true, those pages may send cookies. The origins must then be named'}
+          pass_preflights: {type: boolean, description: 'If true, a CORS preflight needs no token behind another proxy or the Go SDK, so the backend must answer it without data'}
           access_tokens: {type: boolean, description: 'Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true'}
           token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
           websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}
           claim_headers: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 165}, description: 'Claims that the backend gets: `CLAIM=HEADER`, or `CLAIM` for X-Keyraft-Claim-CLAIM'}
           backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
           backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none"}
-          pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
-          keep_host: {type: boolean, description: "If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own"}
+          pass_token: {type: boolean, description: "If true, the backend gets the caller's access token, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
+          pass_identity: {type: boolean, description: "If true, a backend for which the gateway has a credential also gets the caller's identity headers, address and cookies"}
+          keep_host: {type: boolean, description: "If true, the gateway's proxy sends the host of `address`, or without one the caller's Host header, instead of the backend's own"}
           backend_timeout: {$ref: 'common.yaml#/components/schemas/Lifetime', description: "How long the gateway's proxy waits for the headers of the backend's answer, up to a day. The default is ten minutes"}
           access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
           warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}

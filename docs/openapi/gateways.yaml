@@ -702,7 +702,7 @@ components:
                     kind: {type: string, enum: [reference, custom]}
                     value: {type: string}
               self_validate_jwt: {type: boolean, description: 'If false, a node validates JWTs by calling the key manager'}
-              requires: {type: array, items: {type: string}, description: The features without which its tokens must be refused. There are none so far}
+              requires: {type: array, items: {type: string}, description: 'The features without which its tokens must be refused. With `open_to`, no API is open to its clients without naming it'}
               token_type: {type: string, enum: [direct, exchanged, both]}
               own_client_id: {type: string, description: Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.}
     GatewayAPIs:
@@ -736,7 +736,7 @@ components:
               requires:
                 type: array
                 items: {type: string}
-                description: 'The features without which the API must not be served: `mcp`, `subscription`, `tokens_off`, `scope_sets`, `closed_operations`, `partial_segments`, `users_only` and `claim_headers`, and in events also `operations_gzip`. Refuse every request if you lack one'
+                description: 'The features without which the API must not be served: `mcp`, `subscription`, `tokens_off`, `scope_sets`, `closed_operations`, `partial_segments`, `users_only`, `claim_headers`, `open_to` and `without_slash`, and in events also `operations_gzip`. Refuse every request if you lack one'
               mcp:
                 type: object
                 description: The rules of an MCP server
@@ -754,6 +754,14 @@ components:
                   audiences: {type: array, items: {type: string}}
                   roles_head: {type: integer, format: int64}
                   applications_head: {type: integer, format: int64}
+                  no_partners: {type: boolean, description: "The API is open, but a partner's application needs a subscription"}
+              open_to:
+                type: object
+                description: The other key managers whose every client may call an open API. If it is missing, they are those that do not require `open_to`
+                properties:
+                  key_manager_ids: {type: array, items: {type: integer, format: int64}}
+                  narrower: {type: boolean, description: The API requires `open_to`}
+              checks_preflights: {type: boolean, description: 'A preflight needs a token, unless its caller gets only the status and the CORS headers of the answer'}
               plans:
                 type: object
                 properties:
@@ -788,10 +796,24 @@ components:
                   audience: {type: string, description: Of the JWT in WSO2's form}
                   pass_token: {type: boolean}
                   keep_host: {type: boolean}
+                  hides_caller: {type: boolean, description: "Beside the gateway's credential, it gets no identity headers, address or cookies"}
                   timeout: {type: integer, format: int64, description: Seconds to wait for the headers of an answer. The default is 600}
               audience: {type: array, items: {type: string}}
-              operations: {type: array, items: {$ref: 'apis.yaml#/components/schemas/APIOperation'}}
+              operations: {type: array, items: {$ref: '#/components/schemas/GatewayOperation'}}
         next_cursor: {type: string}
+    GatewayOperation:
+      type: object
+      properties:
+        method: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/method'}
+        path: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/path'}
+        scopes: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/scopes'}
+        public: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/public'}
+        closed: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/closed'}
+        users_only: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/users_only'}
+        without_slash: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/without_slash'}
+        scope_sets: {$ref: 'apis.yaml#/components/schemas/ScopeSets'}
+        rate_per_address: {$ref: 'plans.yaml#/components/schemas/PlanRate'}
+        no_websocket: {type: boolean, description: A public operation refuses a WebSocket handshake}
     GatewayIntrospection:
       type: object
       required: [tenant, key_manager, token]

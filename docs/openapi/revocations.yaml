@@ -253,6 +253,7 @@ components:
         tool: {type: string, description: 'Short for the `mcp_method` tools/call with this `mcp_name`'}
         address: {type: string, description: "The client's IP address, if `token` is an API key that is limited to networks"}
         context_removed: {type: boolean, description: "If true, `url` does not include the API's context, as for a gateway with the setting `context_removed`"}
+        websocket: {type: boolean, description: 'If true, the request is a WebSocket handshake'}
         audience:
           description: The setting `audience` of the gateway
           oneOf:

@@ -45,16 +45,17 @@ type Caller struct {
 
 	v      *state.View
 	tenant string
+	own    string // the holder that the caller itself belongs to, and not one whose token it has exchanged
 }
 
 // CallerOf returns the caller for an application's keys of one type, in its own tenant or in one that it is shared with.
 func CallerOf(v *state.View, tenant string, app *state.Application, isSandbox bool) *Caller {
-	return &Caller{Holders: []string{app.HolderIn(tenant)}, IsSandbox: isSandbox, v: v, tenant: tenant}
+	return CallerOfHolder(v, tenant, app.HolderIn(tenant), isSandbox)
 }
 
 // CallerOfHolder returns the caller for the keys of one type that have only this holder's subscriptions.
 func CallerOfHolder(v *state.View, tenant, holder string, isSandbox bool) *Caller {
-	return &Caller{Holders: []string{holder}, IsSandbox: isSandbox, v: v, tenant: tenant}
+	return &Caller{Holders: []string{holder}, IsSandbox: isSandbox, v: v, tenant: tenant, own: holder}
 }
 
 // CallerOfClient returns the caller for a client at any key manager. It fails only if the store cannot be read.
@@ -87,6 +88,9 @@ func (c *Caller) addClient(ref state.ClientRef, own *state.Client) error {
 		return nil
 	}
 	row, err := c.v.Subscriber(ref)
+	if len(c.Holders) == 1 {
+		c.own = row.GetHolder()
+	}
 	if row != nil {
 		c.Holders = append(c.Holders, row.GetHolder())
 		c.IsSandbox = c.IsSandbox || row.GetSandbox()
@@ -107,7 +111,7 @@ func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 		}
 		access = max(access, s.Access())
 	}
-	if verdict := rule.Decide(access, c.IsSandbox); verdict != subscription.Admitted {
+	if verdict := c.v.RuleFor(c.tenant, c.own, rule).Decide(access, c.IsSandbox); verdict != subscription.Admitted {
 		return &APIRefusal{API: api, Verdict: verdict}
 	}
 	return nil

@@ -98,12 +98,25 @@ func (h *Holder) findSourceIn(s *state.Subscription, api *state.AudienceRule, na
 	switch {
 	case givesScope && h.isCoveredBy(s.Access()):
 		return subscribed
-	case !api.GetOpen(), scope.GetAssignedOnly(), s.IsBlock():
+	case !h.findsOpen(api), scope.GetAssignedOnly(), s.IsBlock():
 		return refused
 	case givesScope:
 		return subscribed
 	}
 	return open
+}
+
+// findsOpen reports whether the holder needs no subscription at an API.
+func (h *Holder) findsOpen(api *state.AudienceRule) bool {
+	if !api.GetNoPartners() {
+		return api.GetOpen()
+	}
+	return !h.v.RuleFor(h.tenant.GetId(), subscription.OfApplication(h.application()), api.Rule()).Required
+}
+
+// findsOpen reports whether the caller needs no subscription at an API.
+func (c *Caller) findsOpen(api *state.AudienceRule) bool {
+	return !c.v.RuleFor(c.tenant, c.own, api.Rule()).Required
 }
 
 // isCoveredBy reports whether a subscription with this access covers the holder's key type. A failed read counts as a no.
@@ -195,7 +208,7 @@ func (h *Holder) ListScopesForAPIKey(apis ...string) (scopes []string, err error
 func (h *Holder) ListScopesAt(api string) (scopes []string, err error) {
 	rule := h.v.ScopesOfAPI(h.tenant.GetId(), api)
 	for _, name := range rule.GetScopes() {
-		if !rule.GetOpen() && h.findSourceAt(rule, name) != subscribed {
+		if !h.findsOpen(rule) && h.findSourceAt(rule, name) != subscribed {
 			continue
 		}
 		switch err := h.CheckScope(name); {
@@ -212,7 +225,7 @@ func (h *Holder) ListScopesAt(api string) (scopes []string, err error) {
 // the caller. The audience must have the form of oauth.NormalizeAudience. It allocates only if a scope goes.
 func (c *Caller) NarrowScope(audience, scope string) string {
 	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
-		if named := c.v.ScopesOfAPI(c.tenant, api.GetApi()); named != nil && !api.GetOpen() {
+		if named := c.v.ScopesOfAPI(c.tenant, api.GetApi()); named != nil && !c.findsOpen(api) {
 			scope = subscription.Keep(scope, func(name string) bool {
 				return !named.HasScope(name) || c.hasScopeAt(api.GetApi(), name) || c.hasScopeFor(audience, name)
 			})
@@ -235,7 +248,7 @@ func (c *Caller) hasScopeFor(audience, name string) (has bool) {
 // CountsScope reports whether an API counts a scope in the caller's tokens.
 func (c *Caller) CountsScope(api, name string) bool {
 	named := c.v.ScopesOfAPI(c.tenant, api)
-	return !named.HasScope(name) || named.GetOpen() || c.hasScopeAt(api, name)
+	return !named.HasScope(name) || c.findsOpen(named) || c.hasScopeAt(api, name)
 }
 
 func (c *Caller) hasScopeAt(api, name string) bool {

@@ -14,7 +14,7 @@ func (a *API) IsHidden() bool { return a.GetVisibility() != "" }
 
 // IsReadableByAll reports whether the catalogue shows the API to people without an account. They never get more than every partner.
 func (a *API) IsReadableByAll() bool {
-	return a.GetPublicDocs() && !a.IsHidden() && (a.GetPartners() || a.IsOpen()) && !a.IsOffline()
+	return a.GetPublicDocs() && !a.IsHidden() && a.IsOpenToPartners() && !a.IsOffline()
 }
 
 // HasPublicCatalogue reports whether a tenant shows any API to people without an account. It reads from disk.

@@ -126,7 +126,7 @@ func (b *Batch) indexScopes(old, next *API) {
 	}
 	b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfScopes, "", next.GetName()), &AudienceRule{
 		Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Scopes: scopes, Brings: next.audiencesOfScopes(),
-		Dormant: !next.NamesBuiltIn() || next.GetUnconfirmed(),
+		Dormant: !next.NamesBuiltIn() || next.GetUnconfirmed(), NoPartners: next.keepsPartnersOut(),
 	})
 
 	pointer := &AudienceRule{Api: next.GetName()}

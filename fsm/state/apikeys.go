@@ -72,8 +72,9 @@ func (a *API) TakesKeys() bool { return a.AcceptsOwnTokens() && !a.GetKeysOff() 
 
 // AdmitsAPIKey reports whether an API takes keys of this type from the key's application at present.
 func (v *View) AdmitsAPIKey(api *API, k *APIKey) bool {
-	s := v.SubscriptionRule(k.GetTenant(), api.GetName(), subscription.OfApplication("", k.GetApplication()))
-	return api.TakesKeys() && api.Rule().Decide(s.Access(), k.GetSandbox()) == subscription.Admitted
+	holder := subscription.OfApplication("", k.GetApplication())
+	s := v.SubscriptionRule(k.GetTenant(), api.GetName(), holder)
+	return api.TakesKeys() && v.RuleFor(k.GetTenant(), holder, api.Rule()).Decide(s.Access(), k.GetSandbox()) == subscription.Admitted
 }
 
 // KeysMarker returns the marker of the tokens that were exchanged from any key for this API.

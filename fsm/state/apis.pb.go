@@ -103,7 +103,7 @@ type API struct {
 	// Who finds it in the catalogue, beside its owner, its subscribers and the administrators.
 	Visibility   string   `protobuf:"bytes,13,opt,name=visibility,proto3" json:"visibility,omitempty"` // "": every developer; or roles, or subscribers
 	VisibleRoles []string `protobuf:"bytes,14,rep,name=visible_roles,json=visibleRoles,proto3" json:"visible_roles,omitempty"`
-	Partners     bool     `protobuf:"varint,15,opt,name=partners,proto3" json:"partners,omitempty"` // the visibility includes partners, who otherwise find only open APIs
+	Partners     bool     `protobuf:"varint,15,opt,name=partners,proto3" json:"partners,omitempty"` // see IsOpenToPartners
 	// what partners find of it, everybody can read without an account
 	PublicDocs bool `protobuf:"varint,16,opt,name=public_docs,json=publicDocs,proto3" json:"public_docs,omitempty"`
 	// Where developers get help.
@@ -143,6 +143,8 @@ type API struct {
 	// with self_service: the role without which one needs an approval
 	SubscriptionRole string `protobuf:"bytes,38,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"`
 	Sandbox          bool   `protobuf:"varint,39,opt,name=sandbox,proto3" json:"sandbox,omitempty"` // it takes sandbox keys
+	// only of an open API; one without it is open to partners, and to every client of the key managers that are not named_only
+	OpenTo *OpenTo `protobuf:"bytes,220,opt,name=open_to,json=openTo,proto3" json:"open_to,omitempty"`
 	// How much they may call it.
 	Plans       []string `protobuf:"bytes,40,rep,name=plans,proto3" json:"plans,omitempty"`                                // that it offers; empty: there is no limit
 	DefaultPlan string   `protobuf:"bytes,41,opt,name=default_plan,json=defaultPlan,proto3" json:"default_plan,omitempty"` // one of them
@@ -152,8 +154,9 @@ type API struct {
 	// those of its scopes that are assigned_only, sorted; set by the state machine
 	AssignedScopes []string `protobuf:"bytes,44,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"`
 	// Which web pages may call it through the gateways' reverse proxy (CORS).
-	AllowedOrigins []string `protobuf:"bytes,45,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"` // * stands for all; empty: CORS is left to the backend
-	AllowCookies   bool     `protobuf:"varint,46,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`      // pages at a named origin may send cookies
+	AllowedOrigins   []string `protobuf:"bytes,45,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`         // * stands for all; empty: CORS is left to the backend
+	AllowCookies     bool     `protobuf:"varint,46,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`              // pages at a named origin may send cookies
+	ChecksPreflights bool     `protobuf:"varint,221,opt,name=checks_preflights,json=checksPreflights,proto3" json:"checks_preflights,omitempty"` // behind another proxy, a preflight needs a token like any request
 	// API keys.
 	KeysOff   bool   `protobuf:"varint,47,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
 	KeyHeader string `protobuf:"bytes,48,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
@@ -167,6 +170,7 @@ type API struct {
 	BackendJwt      bool       `protobuf:"varint,54,opt,name=backend_jwt,json=backendJwt,proto3" json:"backend_jwt,omitempty"`               // it gets a JWT that the gateway signs
 	BackendAudience string     `protobuf:"bytes,55,opt,name=backend_audience,json=backendAudience,proto3" json:"backend_audience,omitempty"` // aud of that JWT in WSO2's form; "": it has none
 	PassToken       bool       `protobuf:"varint,56,opt,name=pass_token,json=passToken,proto3" json:"pass_token,omitempty"`                  // it gets the caller's access token
+	HidesCaller     bool       `protobuf:"varint,222,opt,name=hides_caller,json=hidesCaller,proto3" json:"hides_caller,omitempty"`           // beside the gateway's credential, it learns of the caller only what the above say
 	LastImport      *APIImport `protobuf:"bytes,57,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`
 	CreatedAt       int64      `protobuf:"varint,58,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64      `protobuf:"varint,59,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
@@ -481,6 +485,13 @@ func (x *API) GetSandbox() bool {
 	return false
 }
 
+func (x *API) GetOpenTo() *OpenTo {
+	if x != nil {
+		return x.OpenTo
+	}
+	return nil
+}
+
 func (x *API) GetPlans() []string {
 	if x != nil {
 		return x.Plans
@@ -526,6 +537,13 @@ func (x *API) GetAllowedOrigins() []string {
 func (x *API) GetAllowCookies() bool {
 	if x != nil {
 		return x.AllowCookies
+	}
+	return false
+}
+
+func (x *API) GetChecksPreflights() bool {
+	if x != nil {
+		return x.ChecksPreflights
 	}
 	return false
 }
@@ -596,6 +614,13 @@ func (x *API) GetBackendAudience() string {
 func (x *API) GetPassToken() bool {
 	if x != nil {
 		return x.PassToken
+	}
+	return false
+}
+
+func (x *API) GetHidesCaller() bool {
+	if x != nil {
+		return x.HidesCaller
 	}
 	return false
 }
@@ -789,6 +814,51 @@ func (x *KeyManagerRef) GetId() uint64 {
 	return 0
 }
 
+// OpenTo names the other key managers whose every client may call an open API.
+type OpenTo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	KeyManagers   []*KeyManagerRef       `protobuf:"bytes,1,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenTo) Reset() {
+	*x = OpenTo{}
+	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenTo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenTo) ProtoMessage() {}
+
+func (x *OpenTo) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenTo.ProtoReflect.Descriptor instead.
+func (*OpenTo) Descriptor() ([]byte, []int) {
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *OpenTo) GetKeyManagers() []*KeyManagerRef {
+	if x != nil {
+		return x.KeyManagers
+	}
+	return nil
+}
+
 // Operation lists the scopes that a part of an API requires.
 type Operation struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -803,13 +873,15 @@ type Operation struct {
 	Closed         bool                   `protobuf:"varint,9,opt,name=closed,proto3" json:"closed,omitempty"`                                         // every request is refused
 	UsersOnly      bool                   `protobuf:"varint,10,opt,name=users_only,json=usersOnly,proto3" json:"users_only,omitempty"`                 // the token must stand for a user
 	RatePerAddress *Limit                 `protobuf:"bytes,11,opt,name=rate_per_address,json=ratePerAddress,proto3" json:"rate_per_address,omitempty"` // of a public operation; each gateway counts by itself
+	NoWebsocket    bool                   `protobuf:"varint,220,opt,name=no_websocket,json=noWebsocket,proto3" json:"no_websocket,omitempty"`          // of a public operation: it refuses a WebSocket handshake
+	WithoutSlash   bool                   `protobuf:"varint,221,opt,name=without_slash,json=withoutSlash,proto3" json:"without_slash,omitempty"`       // of the path /: it stands for the API's context alone, and not for that with a final slash
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	mi := &file_fsm_state_apis_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +893,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	mi := &file_fsm_state_apis_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +906,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Operation) GetMethod() string {
@@ -914,6 +986,20 @@ func (x *Operation) GetRatePerAddress() *Limit {
 	return nil
 }
 
+func (x *Operation) GetNoWebsocket() bool {
+	if x != nil {
+		return x.NoWebsocket
+	}
+	return false
+}
+
+func (x *Operation) GetWithoutSlash() bool {
+	if x != nil {
+		return x.WithoutSlash
+	}
+	return false
+}
+
 // ScopeSet lists scopes that a token needs together.
 type ScopeSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -924,7 +1010,7 @@ type ScopeSet struct {
 
 func (x *ScopeSet) Reset() {
 	*x = ScopeSet{}
-	mi := &file_fsm_state_apis_proto_msgTypes[4]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1022,7 @@ func (x *ScopeSet) String() string {
 func (*ScopeSet) ProtoMessage() {}
 
 func (x *ScopeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[4]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1035,7 @@ func (x *ScopeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSet.ProtoReflect.Descriptor instead.
 func (*ScopeSet) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ScopeSet) GetScopes() []string {
@@ -970,7 +1056,7 @@ type APIImport struct {
 
 func (x *APIImport) Reset() {
 	*x = APIImport{}
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1068,7 @@ func (x *APIImport) String() string {
 func (*APIImport) ProtoMessage() {}
 
 func (x *APIImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1081,7 @@ func (x *APIImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIImport.ProtoReflect.Descriptor instead.
 func (*APIImport) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *APIImport) GetBaseline() []byte {
@@ -1024,7 +1110,7 @@ type APIDocumentation struct {
 
 func (x *APIDocumentation) Reset() {
 	*x = APIDocumentation{}
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1122,7 @@ func (x *APIDocumentation) String() string {
 func (*APIDocumentation) ProtoMessage() {}
 
 func (x *APIDocumentation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1135,7 @@ func (x *APIDocumentation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIDocumentation.ProtoReflect.Descriptor instead.
 func (*APIDocumentation) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *APIDocumentation) GetOperations() []byte {
@@ -1072,6 +1158,7 @@ type AudienceRule struct {
 	// Of an API.
 	Api            string     `protobuf:"bytes,1,opt,name=api,proto3" json:"api,omitempty"`
 	Open           bool       `protobuf:"varint,2,opt,name=open,proto3" json:"open,omitempty"`
+	NoPartners     bool       `protobuf:"varint,220,opt,name=no_partners,json=noPartners,proto3" json:"no_partners,omitempty"` // it is open, but a partner needs a subscription
 	Sandbox        bool       `protobuf:"varint,3,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	Hidden         bool       `protobuf:"varint,50,opt,name=hidden,proto3" json:"hidden,omitempty"` // a refusal must not name the API
 	AccessTokenTyp string     `protobuf:"bytes,4,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`
@@ -1083,14 +1170,15 @@ type AudienceRule struct {
 	DefaultAudience  string        `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
 	AudienceNeedsApi bool          `protobuf:"varint,9,opt,name=audience_needs_api,json=audienceNeedsApi,proto3" json:"audience_needs_api,omitempty"`
 	Suspended        bool          `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`
-	Subscription     *Subscription `protobuf:"bytes,11,opt,name=subscription,proto3" json:"subscription,omitempty"` // only what decides about access and scopes
+	OfPartner        bool          `protobuf:"varint,221,opt,name=of_partner,json=ofPartner,proto3" json:"of_partner,omitempty"` // in a row of its own, by the application's holder
+	Subscription     *Subscription `protobuf:"bytes,11,opt,name=subscription,proto3" json:"subscription,omitempty"`              // only what decides about access and scopes
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *AudienceRule) Reset() {
 	*x = AudienceRule{}
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1190,7 @@ func (x *AudienceRule) String() string {
 func (*AudienceRule) ProtoMessage() {}
 
 func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1203,7 @@ func (x *AudienceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
 func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AudienceRule) GetApi() string {
@@ -1128,6 +1216,13 @@ func (x *AudienceRule) GetApi() string {
 func (x *AudienceRule) GetOpen() bool {
 	if x != nil {
 		return x.Open
+	}
+	return false
+}
+
+func (x *AudienceRule) GetNoPartners() bool {
+	if x != nil {
+		return x.NoPartners
 	}
 	return false
 }
@@ -1202,6 +1297,13 @@ func (x *AudienceRule) GetSuspended() bool {
 	return false
 }
 
+func (x *AudienceRule) GetOfPartner() bool {
+	if x != nil {
+		return x.OfPartner
+	}
+	return false
+}
+
 func (x *AudienceRule) GetSubscription() *Subscription {
 	if x != nil {
 		return x.Subscription
@@ -1220,7 +1322,7 @@ type MCPScopes struct {
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1334,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1347,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -1274,7 +1376,7 @@ type Terms struct {
 
 func (x *Terms) Reset() {
 	*x = Terms{}
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1388,7 @@ func (x *Terms) String() string {
 func (*Terms) ProtoMessage() {}
 
 func (x *Terms) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1401,7 @@ func (x *Terms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Terms.ProtoReflect.Descriptor instead.
 func (*Terms) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Terms) GetSandboxOnly() bool {
@@ -1351,7 +1453,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1465,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1478,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Subscription) GetTenant() string {
@@ -1521,13 +1623,14 @@ type Subscriber struct {
 	ForUsers  []string `protobuf:"bytes,9,rep,name=for_users,json=forUsers,proto3" json:"for_users,omitempty"` // its owner lacks a role for these, so they count only in a user's token
 	// An application with an owner has a row too, with itself as the name and the holder.
 	Owner         string `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
+	OfPartner     bool   `protobuf:"varint,220,opt,name=of_partner,json=ofPartner,proto3" json:"of_partner,omitempty"` // that owner is a partner
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Subscriber) Reset() {
 	*x = Subscriber{}
-	mi := &file_fsm_state_apis_proto_msgTypes[11]
+	mi := &file_fsm_state_apis_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1642,7 @@ func (x *Subscriber) String() string {
 func (*Subscriber) ProtoMessage() {}
 
 func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[11]
+	mi := &file_fsm_state_apis_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1655,7 @@ func (x *Subscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
 func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Subscriber) GetTenant() string {
@@ -1625,11 +1728,18 @@ func (x *Subscriber) GetOwner() string {
 	return ""
 }
 
+func (x *Subscriber) GetOfPartner() bool {
+	if x != nil {
+		return x.OfPartner
+	}
+	return false
+}
+
 var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x98\x14\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xb0\x15\n" +
 	"\x03API\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
 	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
@@ -1648,7 +1758,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"visibility\x18\r \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\n" +
 	"visibility\x12-\n" +
 	"\rvisible_roles\x18\x0e \x03(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\fvisibleRoles\x12$\n" +
-	"\bpartners\x18\x0f \x01(\bB\b\xc0\xb5\x18\x03\xe0\xb5\x18\x01R\bpartners\x12-\n" +
+	"\bpartners\x18\x0f \x01(\bB\b\xc0\xb5\x18\x03\xe0\xb5\x18\x02R\bpartners\x12-\n" +
 	"\vpublic_docs\x18\x10 \x01(\bB\f\x98\xb5\x18\x02\xc0\xb5\x18\x03\xe0\xb5\x18\x01R\n" +
 	"publicDocs\x12+\n" +
 	"\fcontact_name\x18\x11 \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\vcontactName\x12-\n" +
@@ -1675,7 +1785,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\rconfirmed_for\x18$ \x03(\x04B\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\fconfirmedFor\x12,\n" +
 	"\fsubscription\x18% \x01(\tB\b\x98\xb5\x18\x02\xe0\xb5\x18\x02R\fsubscription\x125\n" +
 	"\x11subscription_role\x18& \x01(\tB\b\x98\xb5\x18\x02\xe0\xb5\x18\x02R\x10subscriptionRole\x12\x1e\n" +
-	"\asandbox\x18' \x01(\bB\x04\xe0\xb5\x18\x02R\asandbox\x12\x1e\n" +
+	"\asandbox\x18' \x01(\bB\x04\xe0\xb5\x18\x02R\asandbox\x128\n" +
+	"\aopen_to\x18\xdc\x01 \x01(\v2\x18.keyraft.state.v1.OpenToB\x04\xe0\xb5\x18\x02R\x06openTo\x12\x1e\n" +
 	"\x05plans\x18( \x03(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\x05plans\x12+\n" +
 	"\fdefault_plan\x18) \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\vdefaultPlan\x12E\n" +
 	"\n" +
@@ -1684,7 +1795,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06scopes\x18+ \x03(\tB\x04\xe0\xb5\x18\x02R\x06scopes\x125\n" +
 	"\x0fassigned_scopes\x18, \x03(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\x0eassignedScopes\x121\n" +
 	"\x0fallowed_origins\x18- \x03(\tB\b\x98\xb5\x18\x01\xc0\xb5\x18\x04R\x0eallowedOrigins\x12-\n" +
-	"\rallow_cookies\x18. \x01(\bB\b\x98\xb5\x18\x02\xc0\xb5\x18\x03R\fallowCookies\x12#\n" +
+	"\rallow_cookies\x18. \x01(\bB\b\x98\xb5\x18\x02\xc0\xb5\x18\x03R\fallowCookies\x122\n" +
+	"\x11checks_preflights\x18\xdd\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\x10checksPreflights\x12#\n" +
 	"\bkeys_off\x18/ \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\akeysOff\x12\x1d\n" +
 	"\n" +
 	"key_header\x180 \x01(\tR\tkeyHeader\x12\x1b\n" +
@@ -1698,7 +1810,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"backendJwt\x12)\n" +
 	"\x10backend_audience\x187 \x01(\tR\x0fbackendAudience\x12\x1d\n" +
 	"\n" +
-	"pass_token\x188 \x01(\bR\tpassToken\x12J\n" +
+	"pass_token\x188 \x01(\bR\tpassToken\x12(\n" +
+	"\fhides_caller\x18\xde\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\vhidesCaller\x12J\n" +
 	"\vlast_import\x189 \x01(\v2\x1b.keyraft.state.v1.APIImportB\f\x98\xb5\x18\x01\xb0\xb5\x18\x01\xe0\xb5\x18\x01R\n" +
 	"lastImport\x12#\n" +
 	"\n" +
@@ -1730,7 +1843,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\rRETURN_PASSED\x10\x05\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\xea\x02\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"R\n" +
+	"\x06OpenTo\x12H\n" +
+	"\fkey_managers\x18\x01 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefB\x04\xe0\xb5\x18\x02R\vkeyManagers\"\xb4\x03\n" +
 	"\tOperation\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -1746,7 +1861,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"users_only\x18\n" +
 	" \x01(\bR\tusersOnly\x12A\n" +
-	"\x10rate_per_address\x18\v \x01(\v2\x17.keyraft.state.v1.LimitR\x0eratePerAddress\"\"\n" +
+	"\x10rate_per_address\x18\v \x01(\v2\x17.keyraft.state.v1.LimitR\x0eratePerAddress\x12\"\n" +
+	"\fno_websocket\x18\xdc\x01 \x01(\bR\vnoWebsocket\x12$\n" +
+	"\rwithout_slash\x18\xdd\x01 \x01(\bR\fwithoutSlash\"\"\n" +
 	"\bScopeSet\x12\x16\n" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"a\n" +
 	"\tAPIImport\x12\x1a\n" +
@@ -1756,10 +1873,12 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x01(\fR\n" +
 	"operations\x12\x1a\n" +
-	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xc4\x03\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\"\x86\x04\n" +
 	"\fAudienceRule\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\tR\x03api\x12\x12\n" +
-	"\x04open\x18\x02 \x01(\bR\x04open\x12\x18\n" +
+	"\x04open\x18\x02 \x01(\bR\x04open\x12 \n" +
+	"\vno_partners\x18\xdc\x01 \x01(\bR\n" +
+	"noPartners\x12\x18\n" +
 	"\asandbox\x18\x03 \x01(\bR\asandbox\x12\x16\n" +
 	"\x06hidden\x182 \x01(\bR\x06hidden\x12(\n" +
 	"\x10access_token_typ\x18\x04 \x01(\tR\x0eaccessTokenTyp\x12-\n" +
@@ -1770,7 +1889,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06brings\x18\f \x03(\tR\x06brings\x12)\n" +
 	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12,\n" +
 	"\x12audience_needs_api\x18\t \x01(\bR\x10audienceNeedsApi\x12\x1c\n" +
-	"\tsuspended\x18\b \x01(\bR\tsuspended\x12B\n" +
+	"\tsuspended\x18\b \x01(\bR\tsuspended\x12\x1e\n" +
+	"\n" +
+	"of_partner\x18\xdd\x01 \x01(\bR\tofPartner\x12B\n" +
 	"\fsubscription\x18\v \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\">\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
@@ -1805,7 +1926,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"updated_at\x18\x11 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x12 \x01(\x04R\n" +
-	"generation\"\x89\x02\n" +
+	"generation\"\xa9\x02\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -1818,7 +1939,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\bwithheld\x18\b \x03(\tR\bwithheld\x12\x1b\n" +
 	"\tfor_users\x18\t \x03(\tR\bforUsers\x12\x14\n" +
 	"\x05owner\x18\n" +
-	" \x01(\tR\x05ownerB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	" \x01(\tR\x05owner\x12\x1e\n" +
+	"\n" +
+	"of_partner\x18\xdc\x01 \x01(\bR\tofPartnerB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_apis_proto_rawDescOnce sync.Once
@@ -1833,43 +1956,46 @@ func file_fsm_state_apis_proto_rawDescGZIP() []byte {
 }
 
 var file_fsm_state_apis_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_fsm_state_apis_proto_goTypes = []any{
 	(APIChange_Stage)(0),     // 0: keyraft.state.v1.APIChange.Stage
 	(*API)(nil),              // 1: keyraft.state.v1.API
 	(*APIChange)(nil),        // 2: keyraft.state.v1.APIChange
 	(*KeyManagerRef)(nil),    // 3: keyraft.state.v1.KeyManagerRef
-	(*Operation)(nil),        // 4: keyraft.state.v1.Operation
-	(*ScopeSet)(nil),         // 5: keyraft.state.v1.ScopeSet
-	(*APIImport)(nil),        // 6: keyraft.state.v1.APIImport
-	(*APIDocumentation)(nil), // 7: keyraft.state.v1.APIDocumentation
-	(*AudienceRule)(nil),     // 8: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),        // 9: keyraft.state.v1.MCPScopes
-	(*Terms)(nil),            // 10: keyraft.state.v1.Terms
-	(*Subscription)(nil),     // 11: keyraft.state.v1.Subscription
-	(*Subscriber)(nil),       // 12: keyraft.state.v1.Subscriber
-	(*Limit)(nil),            // 13: keyraft.state.v1.Limit
-	(*ClaimMapping)(nil),     // 14: keyraft.state.v1.ClaimMapping
+	(*OpenTo)(nil),           // 4: keyraft.state.v1.OpenTo
+	(*Operation)(nil),        // 5: keyraft.state.v1.Operation
+	(*ScopeSet)(nil),         // 6: keyraft.state.v1.ScopeSet
+	(*APIImport)(nil),        // 7: keyraft.state.v1.APIImport
+	(*APIDocumentation)(nil), // 8: keyraft.state.v1.APIDocumentation
+	(*AudienceRule)(nil),     // 9: keyraft.state.v1.AudienceRule
+	(*MCPScopes)(nil),        // 10: keyraft.state.v1.MCPScopes
+	(*Terms)(nil),            // 11: keyraft.state.v1.Terms
+	(*Subscription)(nil),     // 12: keyraft.state.v1.Subscription
+	(*Subscriber)(nil),       // 13: keyraft.state.v1.Subscriber
+	(*Limit)(nil),            // 14: keyraft.state.v1.Limit
+	(*ClaimMapping)(nil),     // 15: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
 	3,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
 	1,  // 1: keyraft.state.v1.API.draft:type_name -> keyraft.state.v1.API
-	4,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
-	6,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	0,  // 4: keyraft.state.v1.APIChange.stage:type_name -> keyraft.state.v1.APIChange.Stage
-	1,  // 5: keyraft.state.v1.APIChange.old:type_name -> keyraft.state.v1.API
-	5,  // 6: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	13, // 7: keyraft.state.v1.Operation.rate_per_address:type_name -> keyraft.state.v1.Limit
-	14, // 8: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	9,  // 9: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	11, // 10: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
-	10, // 11: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
-	10, // 12: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	4,  // 2: keyraft.state.v1.API.open_to:type_name -> keyraft.state.v1.OpenTo
+	5,  // 3: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
+	7,  // 4: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	0,  // 5: keyraft.state.v1.APIChange.stage:type_name -> keyraft.state.v1.APIChange.Stage
+	1,  // 6: keyraft.state.v1.APIChange.old:type_name -> keyraft.state.v1.API
+	3,  // 7: keyraft.state.v1.OpenTo.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	6,  // 8: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	14, // 9: keyraft.state.v1.Operation.rate_per_address:type_name -> keyraft.state.v1.Limit
+	15, // 10: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	10, // 11: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	12, // 12: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
+	11, // 13: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
+	11, // 14: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1886,7 +2012,7 @@ func file_fsm_state_apis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_apis_proto_rawDesc), len(file_fsm_state_apis_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -15,6 +15,7 @@ const (
 	ruleOfScope        = "scope"      // the same, by each of its scopes
 	ruleOfOpenScope    = "open scope" // the same, if it is open
 	ruleOfSubscription = "subscription"
+	ruleOfPartner      = "partner" // an application of a partner, by its holder
 )
 
 // maxAudience is an upper bound on the length of a stored audience, in bytes. Lookups skip longer values.
@@ -87,7 +88,7 @@ func (b *Batch) indexAudiences(old, next *API) {
 	// A dormant rule stays, because a token from the meantime would be good once the API is back.
 	rule := &AudienceRule{
 		Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Hidden: next.IsHidden(),
-		Dormant: !next.AcceptsOwnTokens(),
+		Dormant: !next.AcceptsOwnTokens(), NoPartners: next.keepsPartnersOut(),
 	}
 	if !rule.GetDormant() {
 		rule.AccessTokenTyp = next.GetAccessTokenTyp()

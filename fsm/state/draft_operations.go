@@ -17,12 +17,14 @@ func (a *API) freeOperations(written []*Operation) []*Operation {
 	guards := newPatternSet(a.GetOperations(), func(o *Operation) bool { return !o.GetPublic() })
 	alreadyPublic := func(o *Operation) bool {
 		wider := before.findNearest(o)
-		return wider.GetPublic() && (wider.Key() == o.Key() || !guards.hasGuardOf(o, wider))
+		addsWebSocket := wider.GetNoWebsocket() && !o.GetNoWebsocket()
+		return wider.GetPublic() && !addsWebSocket && (wider.Key() == o.Key() || !guards.hasGuardOf(o, wider))
 	}
 
 	var free, added []*Operation
 	for _, o := range written {
-		becomesPublic := o.GetPublic() && !alreadyPublic(o)
+		movesSlash := o.GetWithoutSlash() != before.find(o.Key()).GetWithoutSlash() // to or from a rule that may be public
+		becomesPublic := o.GetPublic() && !alreadyPublic(o) || movesSlash
 		if !becomesPublic && !hasScopeBeyond(o.allScopes(), scopes) {
 			free = append(free, o)
 		} else if present := before.find(o.Key()); present != nil {

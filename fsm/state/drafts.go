@@ -72,6 +72,9 @@ func (a *API) WithDraft(written *API) *API {
 		next.Subscription = written.GetSubscription()
 		next.SubscriptionRole = written.GetSubscriptionRole()
 	}
+	if !next.IsOpen() {
+		next.OpenTo = nil
+	}
 	next.AllowCookies = a.GetAllowCookies() && written.GetAllowCookies()
 	next.PublicDocs = a.GetPublicDocs() && written.GetPublicDocs()
 	if written.GetKind() == a.GetKind() {

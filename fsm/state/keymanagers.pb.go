@@ -35,6 +35,8 @@ type KeyManager struct {
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
 	Disabled    bool                   `protobuf:"varint,7,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	Global      bool                   `protobuf:"varint,8,opt,name=global,proto3" json:"global,omitempty"` // default tenant only: available to every tenant; fixed at creation
+	// no API is open to its clients without naming it; the state machine sets this in each new key manager from feature level 2 on
+	NamedOnly bool `protobuf:"varint,220,opt,name=named_only,json=namedOnly,proto3" json:"named_only,omitempty"`
 	// Its server.
 	Issuer           string               `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`                                           // exact iss of its tokens
 	FurtherIssuers   []string             `protobuf:"bytes,10,rep,name=further_issuers,json=furtherIssuers,proto3" json:"further_issuers,omitempty"`    // additional iss values of its tokens
@@ -163,6 +165,13 @@ func (x *KeyManager) GetDisabled() bool {
 func (x *KeyManager) GetGlobal() bool {
 	if x != nil {
 		return x.Global
+	}
+	return false
+}
+
+func (x *KeyManager) GetNamedOnly() bool {
+	if x != nil {
+		return x.NamedOnly
 	}
 	return false
 }
@@ -807,7 +816,7 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xd0\x0e\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xfe\x0e\n" +
 	"\n" +
 	"KeyManager\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
@@ -817,7 +826,9 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\fdisplay_name\x18\x05 \x01(\tB\b\xc0\xb5\x18\x01\xe0\xb5\x18\x01R\vdisplayName\x12*\n" +
 	"\vdescription\x18\x06 \x01(\tB\b\xc0\xb5\x18\x01\xe0\xb5\x18\x01R\vdescription\x12$\n" +
 	"\bdisabled\x18\a \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\bdisabled\x12\x16\n" +
-	"\x06global\x18\b \x01(\bR\x06global\x12\x1c\n" +
+	"\x06global\x18\b \x01(\bR\x06global\x12,\n" +
+	"\n" +
+	"named_only\x18\xdc\x01 \x01(\bB\f\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\tnamedOnly\x12\x1c\n" +
 	"\x06issuer\x18\t \x01(\tB\x04е\x18\x03R\x06issuer\x12'\n" +
 	"\x0ffurther_issuers\x18\n" +
 	" \x03(\tR\x0efurtherIssuers\x12(\n" +

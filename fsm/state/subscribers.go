@@ -39,9 +39,14 @@ func (v *View) Subscriber(c ClientRef) (*Subscriber, error) {
 	return rowAt(v, &Subscriber{}, tableSubscribers, c.Tenant, c.Holder())
 }
 
+// SubscriberNamed returns the Subscriber of a client or an application, given as a holder, or nil.
+func (v *View) SubscriberNamed(tenant, holder string) (*Subscriber, error) {
+	return rowAt(v, &Subscriber{}, tableSubscribers, tenant, holder)
+}
+
 // OwnerOf returns the owner of a holder that is one of the tenant's own applications, or "".
 func (v *View) OwnerOf(tenant, holder string) (string, error) {
-	s, err := rowAt(v, &Subscriber{}, tableSubscribers, tenant, holder)
+	s, err := v.SubscriberNamed(tenant, holder)
 	return s.GetOwner(), err
 }
 

@@ -38,12 +38,12 @@ func (a *API) IsOpen() bool { return a.GetSubscription() == Open }
 
 // Rule returns what the API asks of its callers.
 func (a *API) Rule() subscription.Rule {
-	return subscription.Rule{Required: !a.IsOpen(), HasSandbox: a.GetSandbox()}
+	return subscription.Rule{Required: !a.IsOpen(), HasSandbox: a.GetSandbox(), NoPartners: a.keepsPartnersOut()}
 }
 
 // Rule returns what the API of an audience asks of its callers.
 func (r *AudienceRule) Rule() subscription.Rule {
-	return subscription.Rule{Required: !r.GetOpen(), HasSandbox: r.GetSandbox()}
+	return subscription.Rule{Required: !r.GetOpen(), HasSandbox: r.GetSandbox(), NoPartners: r.GetNoPartners()}
 }
 
 // Name identifies the subscription within its tenant.

@@ -27,6 +27,7 @@ type backendSettings struct {
 	BackendJWT     bool     `json:"backend_jwt,omitempty"`
 	JWTAudience    string   `json:"backend_audience,omitempty"`
 	PassToken      bool     `json:"pass_token,omitempty"`
+	PassIdentity   *bool    `json:"pass_identity,omitempty"`
 	KeepHost       bool     `json:"keep_host,omitempty"`
 
 	BackendTimeout clients.Seconds `json:"backend_timeout,omitempty"`

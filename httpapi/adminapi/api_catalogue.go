@@ -38,7 +38,7 @@ func catalogueSettingsOf(s *state.API) catalogueSettings {
 
 // warnOfVisibility returns the warnings about an API that its role partner does not show to partners.
 func warnOfVisibility(s *state.API) []string {
-	if s.GetPartners() || !slices.Contains(s.GetVisibleRoles(), oauth.RolePartner) {
+	if s.IsOpenToPartners() || !slices.Contains(s.GetVisibleRoles(), oauth.RolePartner) {
 		return nil
 	}
 	return []string{"visible_roles: partners do not find this API until it is opened to them; turn on its setting partners"}
@@ -46,7 +46,6 @@ func warnOfVisibility(s *state.API) []string {
 
 func (c *catalogueSettings) storeCatalogueSettings(s *state.API) {
 	s.Title = c.Title
-	s.Partners = c.Partners
 	s.PublicDocs = c.PublicDocs
 	if c.Visibility != state.VisibleToAll {
 		s.Visibility = c.Visibility
@@ -74,7 +73,7 @@ func (in *apiBody) checkCatalogueSettings() error {
 		return invalidField("visibility", "every key can call an open API, so hiding it would protect nothing; show it to all, or require a subscription")
 	case in.PublicDocs && in.Visibility != state.VisibleToAll:
 		return invalidField("public_docs", "an API that everybody can read cannot be hidden; set visibility to all, or turn this off")
-	case in.PublicDocs && !in.Partners && in.Subscription != state.Open:
+	case in.PublicDocs && !in.Partners && (in.Subscription != state.Open || !in.hasFormerDefaults):
 		return invalidField("public_docs", "those who read it would not find it after signing up; turn on partners too, or turn this off")
 	case len(in.Title) > maxNameLength || strings.ContainsFunc(in.Title, unicode.IsControl):
 		return invalidField("title", "at most %d bytes without control characters", maxNameLength)

@@ -118,6 +118,8 @@ func listWaitingChanges(v *state.View, s *state.API) []apiimport.Change {
 	inForce, written := s, s.AsWritten()
 	if s.GetUnconfirmed() {
 		inForce = (&state.API{Kind: s.GetKind(), EveryKeyManager: true}).WithDraft(s)
+		inForce.ChecksPreflights = true
+		inForce.HidesCaller = true
 		inForce.Kind = ""
 		inForce.Operations = nil
 	}
@@ -132,7 +134,8 @@ func listWaitingChanges(v *state.View, s *state.API) []apiimport.Change {
 			changes = appendChange(changes, "setting", "owner of "+name, before["owner"], after["owner"])
 		}
 	}
-	before, after = operationsAsTexts(inForce), operationsAsTexts(written)
+	namesWebSockets := command.MessageLevel(s.ProtoReflect()) > 1 // in a record of level 1, every public operation takes them
+	before, after = operationsAsTexts(inForce, namesWebSockets), operationsAsTexts(written, namesWebSockets)
 	for _, name := range keysOfBoth(before, after) {
 		changes = appendChange(changes, "operation", name, before[name], after[name])
 	}
@@ -187,7 +190,7 @@ func settingsAsTexts(v *state.View, s *state.API) map[string]string {
 }
 
 // operationsAsTexts returns who may call each operation of an API.
-func operationsAsTexts(s *state.API) map[string]string {
+func operationsAsTexts(s *state.API, namesWebSockets bool) map[string]string {
 	texts := map[string]string{}
 	for _, o := range s.GetOperations() {
 		name := cmp.Or(o.GetMethod(), "*") + " " + o.GetPath()
@@ -203,6 +206,12 @@ func operationsAsTexts(s *state.API) map[string]string {
 		texts[name] = apiimport.Describe(rule)
 		if rate := o.GetRatePerAddress(); rate != nil {
 			texts[name] += fmt.Sprintf(" (%d per %s for each address)", rate.GetLimit(), rate.GetPer())
+		}
+		if namesWebSockets && o.GetPublic() && !o.GetNoWebsocket() {
+			texts[name] += " (also WebSockets)"
+		}
+		if o.GetWithoutSlash() {
+			texts[name] += " (without a final slash)"
 		}
 	}
 	return texts

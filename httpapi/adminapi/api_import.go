@@ -46,6 +46,9 @@ type apiImportBody struct {
 	PublicDocs       *bool   `json:"public_docs"`
 	Owner            *string `json:"owner"`
 
+	OpenTo      []string `json:"open_to"`
+	AnyAudience *bool    `json:"any_audience"`
+
 	// These replace the document's, if one is set.
 	Visibility   string   `json:"visibility"`
 	VisibleRoles []string `json:"visible_roles"`
@@ -291,7 +294,9 @@ func (x *apiImport) planAPI() error {
 
 	merged := apiimport.Merge(in)
 	body.setDefinition(merged.Definition)
-	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes),
+	body.dropImpliedPartners(*cmp.Or(x.in.Subscription, &body.Subscription))
+	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes), x.chooseOpenTo(&body),
+		setChosen("any_audience", &body.AnyAudience, x.in.AnyAudience),
 		setChosen("subscription", &body.Subscription, x.in.Subscription),
 		setChosen("subscription_role", &body.SubscriptionRole, x.in.SubscriptionRole),
 		setChosen("sandbox", &body.Sandbox, x.in.Sandbox), setChosen("owner", &body.Owner, x.in.Owner),
@@ -540,7 +545,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 	for _, r := range b.Operations {
 		d.Operations = append(d.Operations, match.Operation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
-			RatePerAddress: storeLimit(r.RatePerAddress).Rule(),
+			RatePerAddress: storeLimit(r.RatePerAddress).Rule(), NoWebSocket: r.WebSocket == nil, WithoutSlash: r.WithoutSlash,
 		})
 	}
 	return d
@@ -582,6 +587,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	for _, r := range d.Operations {
 		operation := apiOperation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
+			WebSocket: b.showPermission(r.NoWebSocket || !r.Public), WithoutSlash: r.WithoutSlash,
 		}
 		if r.RatePerAddress.IsSet() {
 			operation.RatePerAddress = &r.RatePerAddress

@@ -11,6 +11,7 @@ import (
 type originSettings struct {
 	AllowedOrigins []string `json:"allowed_origins,omitempty"`
 	AllowCookies   bool     `json:"allow_cookies,omitempty"`
+	PassPreflights *bool    `json:"pass_preflights,omitempty"`
 }
 
 func (o *originSettings) checkOrigins() error {

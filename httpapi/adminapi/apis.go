@@ -50,6 +50,7 @@ type apiBody struct {
 	backendSettings
 	catalogueSettings
 	deprecationSettings
+	openSettings
 	originSettings
 	planSettings
 
@@ -58,6 +59,8 @@ type apiBody struct {
 	byDeveloper bool                   // set during validation
 
 	documentation *state.APIDocumentation // set during validation; nil keeps the stored one
+
+	hasFormerDefaults bool // see keepsFormerDefaults; set during validation
 }
 
 type apiOperation struct {
@@ -71,6 +74,8 @@ type apiOperation struct {
 	UsersOnly bool       `json:"users_only,omitempty"`
 
 	RatePerAddress *plans.Limit `json:"rate_per_address,omitempty"`
+	WebSocket      *bool        `json:"websocket,omitempty"`
+	WithoutSlash   bool         `json:"without_slash,omitempty"`
 
 	MCPMethod string `json:"mcp_method,omitempty"`
 	MCPName   string `json:"mcp_name,omitempty"`
@@ -80,12 +85,13 @@ type apiOperation struct {
 // apiCollection returns the APIs as the caller of one request reads and writes them.
 func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var before *state.API // the version that is replaced
-	var disables, dropsDocument bool
+	var disables, dropsDocument, namesPartners bool
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
 			dropsDocument = string(sent["openapi"]) == "null"
+			namesPartners = sent["partners"] != nil
 			return nil
 		},
 		row: func(v *state.View, tenant, name string) (row[apiBody], bool) {
@@ -101,6 +107,9 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			if dropsDocument {
 				in.documentation = &state.APIDocumentation{}
 				in.lastImport = &state.APIImport{}
+			}
+			if !namesPartners && before.IsOpenUnnamed() && in.Subscription != state.Open { // see dropImpliedPartners
+				in.Partners = in.Partners && before.GetPartners()
 			}
 			if err := checkAPI(r, name, in); err != nil {
 				return err
@@ -214,7 +223,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	enabled := !s.GetDisabled()
 	b := apiBody{
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
-		Description: s.GetDescription(), Address: s.GetAddress(),
+		Description: s.GetDescription(), Address: s.GetAddress(), hasFormerDefaults: keepsFormerDefaults(v),
 	}
 	if findPredecessor(v, s) != nil { // otherwise an export could not be applied
 		b.Succeeds = s.GetSucceeds()
@@ -226,7 +235,9 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	b.apiKeySettings = apiKeySettingsOf(s)
 	b.backendSettings = backendSettingsOf(s)
 	b.catalogueSettings = catalogueSettingsOf(s)
-	b.originSettings = originSettings{s.GetAllowedOrigins(), s.GetAllowCookies()}
+	b.showOpenTo(v, s)
+	b.PassIdentity = b.showPermission(s.GetHidesCaller())
+	b.originSettings = originSettings{s.GetAllowedOrigins(), s.GetAllowCookies(), b.showPermission(s.GetChecksPreflights())}
 	b.planSettings = planSettings{s.GetPlans(), s.GetDefaultPlan()}
 
 	var deleted []string
@@ -238,7 +249,8 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	for _, x := range s.GetOperations() {
 		b.Operations = append(b.Operations, apiOperation{
 			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
-			showLimit(x.GetRatePerAddress()), x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
+			showLimit(x.GetRatePerAddress()), b.showPermission(x.GetNoWebsocket() || !x.GetPublic()), x.GetWithoutSlash(),
+			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
 	return b
@@ -273,11 +285,15 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s.KeyHeader = b.KeyHeader
 	s.KeyQuery = b.KeyQuery
 	b.storeBackendSettings(s)
+	s.HidesCaller = b.storeRestriction(b.PassIdentity)
 	b.storeCatalogueSettings(s)
+	s.Partners = b.Partners && !b.impliesPartners
+	s.OpenTo = b.openTo
 	s.DeprecatedAt = b.deprecatedAt
 	s.SunsetAt = b.SunsetAt
 	s.AllowedOrigins = b.AllowedOrigins
 	s.AllowCookies = b.AllowCookies
+	s.ChecksPreflights = b.storeRestriction(b.PassPreflights)
 	s.Plans = b.Plans
 	s.DefaultPlan = b.DefaultPlan
 
@@ -289,6 +305,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		s.Operations = append(s.Operations, &state.Operation{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
 			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly, RatePerAddress: storeLimit(x.RatePerAddress),
+			NoWebsocket: x.Public && b.storeRestriction(x.WebSocket), WithoutSlash: x.WithoutSlash,
 		})
 	}
 	return s
@@ -329,6 +346,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 
 	old := r.ownVersion(stored)
+	in.hasFormerDefaults = keepsFormerDefaults(r.view)
 	if err := r.checkAccess(in, old); err != nil {
 		return err
 	}
@@ -351,6 +369,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if err := r.checkKeyManagers(old, in); err != nil {
+		return err
+	}
+	if err := r.checkOpenTo(old, in); err != nil {
 		return err
 	}
 	if err := in.checkOperations(); err != nil {
@@ -452,6 +473,12 @@ func (in *apiBody) checkOperations() error {
 		field := fmt.Sprintf("operations[%d]", i)
 		if err := x.checkRate(field + ".rate_per_address"); err != nil {
 			return err
+		}
+		if x.WebSocket != nil && *x.WebSocket && !x.Public {
+			return invalidField(field+".websocket", "only a public operation needs this; any other takes a WebSocket with a valid token")
+		}
+		if x.WithoutSlash && x.Path != "/" {
+			return invalidField(field+".without_slash", "this is only for the path /; any other path differs from its twin with a slash already")
 		}
 
 		if x.isMCPRule() {

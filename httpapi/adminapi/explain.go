@@ -43,6 +43,8 @@ type explainQuery struct {
 	Tool      string `json:"tool"`
 	// Address is the client's IP address, for an API key that is limited to networks.
 	Address string `json:"address"`
+	// WebSocket means that the request is a WebSocket handshake.
+	WebSocket bool `json:"websocket"`
 
 	tenant  string
 	rules   *match.Table
@@ -64,7 +66,9 @@ func (q *explainQuery) record(v *state.View, name string) *state.KeyManager {
 
 // apiRequest returns the parts of the query that select an operation of the API.
 func (q *explainQuery) apiRequest() match.Request {
-	return match.Request{Method: q.Method, URL: q.URL, ContextRemoved: q.ContextRemoved, MCP: match.NewMCPRequest(q.MCPMethod, q.MCPName)}
+	return match.Request{
+		Method: q.Method, URL: q.URL, ContextRemoved: q.ContextRemoved, MCP: match.NewMCPRequest(q.MCPMethod, q.MCPName), WebSocket: q.WebSocket,
+	}
 }
 
 // explainRefusal returns the explanation for a rejected token. needs lists the required scopes.
@@ -265,6 +269,13 @@ func (q *explainQuery) loadSubscriptions(v *state.View, caller *match.Caller) (e
 		}
 		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(row))
 	}
+	if holder, isApplication := caller.Holder(); isApplication {
+		row, err := v.SubscriberNamed(q.tenant, holder)
+		if err != nil {
+			return err
+		}
+		change.Subscribers = append(change.Subscribers, tokens.PublishedSubscriber(row))
+	}
 	if q.api != nil && caller.IsUnnamed() {
 		block, err := v.FindBlock(q.tenant, q.API)
 		if err != nil {
@@ -309,6 +320,9 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 		return e
 	}
 	if verdict := q.rules.CheckSubscription(q.api, &caller); verdict != match.Allowed {
+		if verdict == match.NotSubscribed && !q.api.Subscription.Required {
+			return q.explainRefusal(gateway.NotSubscribed).withDetail("%s", caller.ExplainOutsider())
+		}
 		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q, a %s key", c.ClientID, caller.KeyType())
 	}
 

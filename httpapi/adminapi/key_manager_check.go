@@ -139,7 +139,7 @@ func (q *explainQuery) setTrialAPI(tenant string, call keymanagers.TrialCall) {
 	q.URL = "/"
 	q.api = &match.API{
 		Tenant: tenant, Name: "the check", Audience: call.Audience, Scopes: call.Scopes, Subscription: match.SubscriptionRule{HasSandbox: true},
-		Operations: []match.Operation{{Path: "/*", UsersOnly: call.UsersOnly}},
+		Operations: []match.Operation{{Path: "/*", UsersOnly: call.UsersOnly}}, OpenTo: &match.OpenTo{KeyManagerIDs: []uint64{q.draft.GetId()}},
 	}
 	if slices.Contains(call.Audience, match.AnyAudience) { // only a gateway can have that
 		q.Audience = call.Audience

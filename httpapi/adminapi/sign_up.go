@@ -64,8 +64,8 @@ func signUpSettings() map[string]setter {
 	}
 }
 
-// isOpenToAll reports whether every client can call the API at present.
-func isOpenToAll(a *state.API) bool { return a.IsOpen() && !a.IsOffline() }
+// isOpenToAll reports whether every client of the tenant, even a partner's, can call the API at present.
+func isOpenToAll(a *state.API) bool { return a.IsOpen() && a.IsOpenToPartners() && !a.IsOffline() }
 
 // warnOfSignUp returns a warning that lists the open APIs, if a change of the tenant from old to next lets more people sign up.
 func warnOfSignUp(v *state.View, old, next *state.Tenant) ([]string, error) {

@@ -148,7 +148,7 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 		}
 		switch {
 		case isRegistryKind(item.Kind):
-			unreadable = a.fillRegistryEvent(l, e, &item)
+			unreadable = a.fillRegistryEvent(v, l, e, &item)
 		case item.Kind == keysKind:
 			unreadable = a.fillKeys(e, &item)
 		}

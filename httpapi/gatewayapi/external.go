@@ -138,7 +138,7 @@ func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyM
 		e.Tenant = ""
 	}
 	item := eventOf(e)
-	if err := a.fillRegistryEvent(l, e, &item); err != nil {
+	if err := a.fillRegistryEvent(v, l, e, &item); err != nil {
 		return err
 	}
 	d.Items = append(d.Items, item)

@@ -31,7 +31,7 @@ func isRegistryKind(kind string) bool {
 
 // fillRegistryEvent adds the current definition of the key manager or API to item, so that a gateway needs no
 // further request. A definition that is too large is sent as disabled.
-func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) error {
+func (a *api) fillRegistryEvent(v *state.View, l *state.Log, e *state.Event, item *wire.Event) error {
 	item.Data = []byte("null")
 	if e.GetKind() == wire.KindAPIKeyHash {
 		return fillAPIKey(l, item)
@@ -51,7 +51,7 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 		if row == nil || err != nil {
 			return err
 		}
-		published, err := keymanagers.PublishedAPIWithPlans(row, l.Plan)
+		published, err := keymanagers.PublishedAPIWithPlans(v, row, l.Plan)
 		item.Data, _ = wire.EncodeAPI(published)
 		return err
 	}
@@ -171,7 +171,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 			return err
 		}
 		for _, row := range rows {
-			published, err := keymanagers.PublishedAPIWithPlans(row, v.Plan)
+			published, err := keymanagers.PublishedAPIWithPlans(v, row, v.Plan)
 			if err != nil {
 				return err
 			}

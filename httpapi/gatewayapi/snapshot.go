@@ -77,7 +77,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 	cluster := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
-		events := a.snapshotEvents(log, gw, extraKinds)
+		events := a.snapshotEvents(v, log, gw, extraKinds)
 		if asJSON {
 			position := wire.Delta{Cluster: cluster.GetId(), Epoch: log.Epoch, Head: log.Head, Hash: hash}
 			return position.WriteJSON(to, events)
@@ -120,7 +120,7 @@ func (s *responseStream) Close() error {
 
 // snapshotEvents iterates over the revocation events in log that the gateway gw may see. The result
 // includes one event with the definition of each key manager, API and API key, if extraKinds lists its kind.
-func (a *api) snapshotEvents(log *state.Log, gw *caller, extraKinds string) iter.Seq2[wire.Event, error] {
+func (a *api) snapshotEvents(v *state.View, log *state.Log, gw *caller, extraKinds string) iter.Seq2[wire.Event, error] {
 	const kinds = "," + revocationKinds + ","
 	return func(yield func(wire.Event, error) bool) {
 		more := true
@@ -132,7 +132,7 @@ func (a *api) snapshotEvents(log *state.Log, gw *caller, extraKinds string) iter
 
 			item := eventOf(e)
 			if ofRegistry {
-				if err := a.fillRegistryEvent(log, e, &item); err != nil {
+				if err := a.fillRegistryEvent(v, log, e, &item); err != nil {
 					more = false
 					yield(wire.Event{}, err)
 					return false

@@ -88,7 +88,8 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 	}
 
 	scope, needs, verdict := v.keys.table.CheckAPIKey(k, match.APIKeyUse{
-		API: u.api, Request: g.apiRequest(&u.Request), Address: u.ClientAddress, Audience: g.cfg.Audience, Now: u.now.Unix(),
+		API: u.api, Request: g.apiRequest(&u.Request), Audience: g.cfg.Audience, Now: u.now.Unix(),
+		Address: u.ClientAddress, Reported: u.ForwardedFor,
 	})
 	if verdict != match.Allowed {
 		refusal := newAPIKeyRefusal(Reason(verdict)).withClient(u.tenant, hash.ID()).withScopes(u.api, needs)
@@ -160,7 +161,7 @@ func newAPIKeyRefusal(reason Reason) *Refusal {
 		r.Message = "the key's application has no active subscription to this API; ask for one"
 	case WrongNetwork:
 		r.Status = http.StatusForbidden
-		r.Message = "the API key may not be used from this address, or the proxy does not report the address"
+		r.Message = "the API key may not be used from this address or from one that it reports, or the proxy does not report the address"
 	case InsufficientScope:
 		r = newRefusal(reason)
 		r.Message = "the API key lacks a scope that this API needs"

@@ -85,7 +85,7 @@ func (g *Gateway) APIHeaders(ctx context.Context, tenant, api string, who *Ident
 }
 
 // SetBackendHeaders prepares the headers of a request that Validate has accepted for a backend. It removes all that the
-// caller may have forged, and sets those of Identity.Headers and APIHeaders that have a value. It leaves the caller's
+// caller may have forged and Keyraft's cookies, and sets those of Identity.Headers and APIHeaders that have a value. It leaves the caller's
 // token in place. After an error, the request must not be passed on.
 func (g *Gateway) SetBackendHeaders(ctx context.Context, h http.Header, r Request, who *Identity) error {
 	ofAPI, err := g.APIHeaders(ctx, r.Tenant, r.API, who)
@@ -110,6 +110,8 @@ func ReplaceBackendHeaders(h http.Header, who *Identity, ofAPI []Header) {
 			delete(h, name)
 		}
 	}
+	removeOwnCookies(h)
+
 	identity := who.Headers()
 	for _, list := range [][]Header{identity[:], ofAPI} {
 		for _, header := range list {

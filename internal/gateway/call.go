@@ -107,6 +107,11 @@ func (c Call) PassesToken() bool {
 	return c.account != nil && c.account.api.Backend.PassToken && !c.Identity.Anonymous && c.Identity.Principal != PrincipalAPIKey
 }
 
+// PassesAuthorization reports whether the API's backend is to get the header Authorization, unless that holds an API key.
+func (c Call) PassesAuthorization() bool {
+	return c.PassesToken() || c.account != nil && c.account.api.Backend.PassToken && c.account.api.Token.Off
+}
+
 func (c Call) isForMCP() bool { return c.account != nil && c.account.api.MCP != nil }
 
 // findRPCID returns the value for Refusal.RPCID.

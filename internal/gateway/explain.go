@@ -50,7 +50,12 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 		clone := *refusal // it may be shared
 		refusal = clone.withManager(e.claims.verifier.manager)
 	}
-	return ExplainRefused(refusal.Reason, refusal.KeyManager, refusal.Scope, api)
+
+	explanation := ExplainRefused(refusal.Reason, refusal.KeyManager, refusal.Scope, api)
+	if refusal.Reason == NotSubscribed { // the message says why this caller needs one
+		explanation.Detail = refusal.Message
+	}
+	return explanation
 }
 
 // ExplainAccepted returns the explanation for a token that passed validation. It says how the token was

@@ -24,6 +24,9 @@ type Request struct {
 	// ClientAddress is the client's IP address, from a source that the client cannot forge. Without it, an API
 	// key that is limited to networks is rejected, and Validate applies no rate of a public operation.
 	ClientAddress netip.Addr
+	// ForwardedFor lists the addresses that the client has reported, as X-Forwarded-For does. If ClientAddress is private, it may
+	// be a load balancer's, so these must fit an API key's networks too.
+	ForwardedFor string
 	// MethodOverride is the optional value of a header such as X-HTTP-Method-Override. The token must be
 	// valid for both this method and Method.
 	MethodOverride string
@@ -31,8 +34,12 @@ type Request struct {
 	ClientCert     []byte // DER certificate from the client's TLS handshake (RFC 8705)
 	// Preflight marks a CORS preflight: an OPTIONS request with the headers Origin and
 	// Access-Control-Request-Method. Browsers send no token with a preflight, so Validate accepts it as
-	// anonymous. The backend must answer a preflight without data.
+	// anonymous at an API with pass_preflights, or at any API if FiltersPreflight is set.
 	Preflight bool
+	// FiltersPreflight promises that the client gets only the status and the CORS headers of the answer to a preflight.
+	FiltersPreflight bool
+	// WebSocket marks a WebSocket handshake, which a public operation refuses unless it has the mark websocket.
+	WebSocket bool
 	// MCP selects the rules for tools if the API is an MCP server. See ReadMCPHeaders.
 	MCP *MCPRequest
 

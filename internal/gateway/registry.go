@@ -140,9 +140,9 @@ func (c *change) applyManager(e *wire.Event, k *keyring, log *slog.Logger) {
 // newVerifier builds a verifier from a key manager definition. It logs and skips invalid rules.
 func newVerifier(in *wire.Manager, log *slog.Logger) *verifier {
 	log = log.With("tenant", in.Tenant, "key_manager", in.Name)
-	if len(in.Requires) > 0 {
+	if unknown := in.UnknownFeatures(); len(unknown) > 0 {
 		log.Error("a key manager requires features that this gateway lacks, so its tokens are refused; upgrade the gateway",
-			"features", in.Requires)
+			"features", unknown)
 	}
 	rules := in.BuildRules()
 	for _, err := range rules.Invalid {

@@ -95,9 +95,14 @@ func (a *account) planForBackend() string {
 	return a.plan.Name
 }
 
-// noteInactive marks a refusal for want of a subscription if the caller has asked for one, and returns r.
+// noteInactive marks a refusal for want of a subscription if the caller has asked for one, and returns r. At an open API, it says why she
+// needs one.
 func (r *Refusal) noteInactive(table *match.Table, api *match.API, caller *match.Caller) *Refusal {
-	if r.Reason == NotSubscribed && table.HasInactive(api, caller) {
+	switch {
+	case r.Reason != NotSubscribed:
+	case !api.Subscription.Required:
+		r.Message = caller.ExplainOutsider()
+	case table.HasInactive(api, caller):
 		r.IsInactive = true
 		r.Message = "the subscription to this API waits for its approval, or was declined; ask the API's developer"
 	}

@@ -135,6 +135,10 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 		return g.anonymous, nil
 	}
 
+	if refusal != nil && (u.Preflight || u.WebSocket) {
+		refusal = g.adviseOnUnlisted(&u, refusal)
+	}
+
 	r.admitted = u.admitted
 	r.account = u.account
 	r.decidedAt = u.now
@@ -157,11 +161,31 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 	if u.isRecheck && (u.Token != "" || u.APIKey != "") {
 		return false
 	}
-	preflight := u.isPreflight()
+	preflight := u.isPreflight() && (u.FiltersPreflight || u.api != nil && !u.api.ChecksPreflights)
 	if u.api == nil {
 		return preflight && u.API == ""
 	}
 	return u.api.IsPublic(g.apiRequest(&u.Request)) || preflight && u.api.AllowsPreflight(g.apiRequest(&u.Request))
+}
+
+// adviseOnUnlisted adds the cure to the refusal of a preflight or a handshake that a setting of its API would let pass.
+func (g *Gateway) adviseOnUnlisted(u *resolvedRequest, refusal *Refusal) *Refusal {
+	if refusal.Reason != NoToken && refusal.Reason != UnknownOperation {
+		return refusal
+	}
+	plain := *u
+	plain.WebSocket = false
+	plain.FiltersPreflight = true
+	if !g.needsNoToken(&plain) {
+		return refusal
+	}
+
+	advised := *refusal // it may be shared
+	advised.Message = "a CORS preflight passes only at an API with pass_preflights; set that, or let the proxy answer preflights"
+	if u.WebSocket {
+		advised.Message = "this public operation takes no WebSocket; ask the API's developer to mark it with websocket"
+	}
+	return &advised
 }
 
 func (r *Request) isPreflight() bool {
@@ -172,7 +196,7 @@ func (r *Request) isPreflight() bool {
 func (g *Gateway) apiRequest(u *Request) match.Request {
 	return match.Request{
 		Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved,
-		MCP: u.MCP, TrustMCPHeaders: g.cfg.TrustMCPHeaders,
+		MCP: u.MCP, TrustMCPHeaders: g.cfg.TrustMCPHeaders, WebSocket: u.WebSocket,
 	}
 }
 

@@ -176,6 +176,7 @@ type APIKeyUse struct {
 	API      *API // nil if the request names no API
 	Request  Request
 	Address  netip.Addr // of the client; the zero value if it is unknown
+	Reported string     // the addresses that Address has reported, as in X-Forwarded-For
 	Audience []string   // the gateway's own audiences
 	Now      int64      // Unix seconds
 }
@@ -209,13 +210,13 @@ func (t *Table) admitAPIKey(k *APIKey, caller *Caller, u APIKeyUse) Verdict {
 	if verdict := t.checkManager(own, u.API); verdict != Allowed {
 		return verdict
 	}
-	address, subscribed := u.Address.Unmap().WithZone(""), t.CheckSubscription(u.API, caller)
+	subscribed := t.CheckSubscription(u.API, caller)
 	switch {
 	case u.API.Keys.Off:
 		return APIKeysOff
 	case subscribed != Allowed:
 		return subscribed
-	case len(k.Networks) > 0 && !slices.ContainsFunc(k.Networks, func(n netip.Prefix) bool { return n.Contains(address) }):
+	case len(k.Networks) > 0 && !k.allowsAddress(u.Address, u.Reported):
 		return WrongNetwork
 	case len(u.API.Audience) == 0 &&
 		!t.AcceptsAudience(AudienceCheck{Tenant: k.Tenant, Gateway: u.Audience, Manager: own, Audience: own.Issuers}):

@@ -29,6 +29,8 @@ type Backend struct {
 	JWT       bool     `json:"jwt,omitempty"`
 	Audience  string   `json:"audience,omitempty"`   // of the JWT in WSO2's form
 	PassToken bool     `json:"pass_token,omitempty"` // it gets the caller's access token
+	// HidesCaller means that a backend for which the gateway has a credential learns of the caller only what the above say.
+	HidesCaller bool `json:"hides_caller,omitempty"`
 
 	HasDeveloper bool `json:"has_developer,omitempty"` // an API developer decides which of its paths can be called
 }

@@ -53,6 +53,7 @@ type Manager struct {
 	Global    bool // applies to every tenant
 	Disabled  bool
 	Exchanged bool // its tokens are valid only for token exchange
+	NamedOnly bool // no API is open to its clients unless API.OpenTo names it
 	Handling  []Handling
 	// JWTsWithoutIss gives it the JWTs that have no iss.
 	JWTsWithoutIss bool
@@ -87,7 +88,10 @@ type API struct {
 	Backend Backend
 	CORS    CORS
 
+	ChecksPreflights bool // a preflight needs a token, unless the proxy takes the data out of the backend's answer
+
 	Subscription SubscriptionRule
+	OpenTo       *OpenTo  // of an open API; nil: every key manager that is not NamedOnly
 	AssignedOnly []string // scopes that count for an application only if its subscription lists them
 	Plans        Plans
 

@@ -22,6 +22,8 @@ type Operation struct {
 	UsersOnly bool       // the token must stand for a user
 
 	RatePerAddress Rate // of a public operation; see FindRated
+	NoWebSocket    bool // of a public operation: a handshake is refused, with a token too
+	WithoutSlash   bool // of the path /: it stands for the context alone, and /* decides about the context with a final slash
 }
 
 // closedOperation is reported as UnknownOperation. Unlike that verdict, it overrules what another reading of the request allows.
@@ -96,6 +98,8 @@ type Request struct {
 	TrustMCPHeaders bool
 	// User is true if the token stands for a user. It matters only if API.HasUsersOnly.
 	User bool
+	// WebSocket is true for a WebSocket handshake.
+	WebSocket bool
 }
 
 // routes holds an API's operations (methods and paths) as a tree of path segments. The tree is built on first
@@ -242,8 +246,10 @@ func (n *node) find(s search, path string) *Operation {
 
 // findHere returns the operation of a path that ends at n. end is "" or "/".
 func (n *node) findHere(s search, end string) *Operation {
-	if !s.strict {
-		return s.pick(n.here)
+	if r := s.pick(n.here); r != nil && r.WithoutSlash && end != "" {
+		return nil
+	} else if !s.strict {
+		return r
 	}
 	alike := slices.DeleteFunc(slices.Clone(n.here), func(r Operation) bool { return hasFinalSlash(r.Path) != hasFinalSlash(end) })
 	if r := s.pick(alike); r != nil || end == "" || n.name == nil {
@@ -280,6 +286,7 @@ type caller struct {
 	user      bool   // the token stands for a user
 	anonymous bool   // there is no token
 	preflight bool   // a browser asks whether it may send a request
+	webSocket bool   // the request is a handshake
 
 	reached *[]*Operation // if set, the caller may use every operation, and this collects them
 }
@@ -293,7 +300,7 @@ func (c caller) mayUse(r *Operation) bool {
 		*c.reached = append(*c.reached, r)
 		return true
 	case r.Public && !r.Closed:
-		return true
+		return !c.webSocket || !r.NoWebSocket
 	case c.preflight:
 		return !r.Closed && r.Method != "OPTIONS" // a rule that names OPTIONS applies to preflights too
 	case c.anonymous, r.Closed, r.UsersOnly && !c.user:
@@ -321,7 +328,7 @@ func (c caller) refuseAt(r *Operation) (needs []string, v Verdict) {
 	switch {
 	case c.preflight && r.Method != "OPTIONS": // another method may be open
 		return nil, UnknownOperation
-	case r.Closed:
+	case r.Closed, r.Public:
 		return nil, closedOperation
 	case r.UsersOnly && !c.user:
 		return nil, UsersOnly
@@ -354,10 +361,10 @@ func (a *API) checkOperations(scope string, r Request) (needs []string, v Verdic
 		}
 		return nil, Allowed
 	}
-	who := caller{scope: scope, user: r.User}
+	who := caller{scope: scope, user: r.User, webSocket: r.WebSocket}
 	if r.URL == "" {
 		for i := range a.Operations {
-			if operation := &a.Operations[i]; operation.Closed {
+			if operation := &a.Operations[i]; operation.Closed || operation.Public && !who.mayUse(operation) {
 				return nil, UnknownOperation
 			} else if !who.mayUse(operation) {
 				return who.refuseAt(operation)
@@ -392,7 +399,7 @@ func (a *API) IsPublic(r Request) bool {
 			return false
 		}
 	}
-	_, v := a.routeTree().checkURL(caller{anonymous: true}, r)
+	_, v := a.routeTree().checkURL(caller{anonymous: true, webSocket: r.WebSocket}, r)
 	return v == Allowed
 }
 

@@ -47,6 +47,8 @@ type Subscriber struct {
 	Sandbox bool   `json:"sandbox,omitempty"`
 	Owner   string `json:"owner,omitempty"`
 
+	OfPartner bool `json:"of_partner,omitempty"` // the Owner is a partner
+
 	// These are set only for another key manager's client, whose server knows nothing of our rules.
 	Suspended bool     `json:"suspended,omitempty"` // its application is
 	Limited   bool     `json:"limited,omitempty"`   // its tokens count only for Scopes
@@ -82,6 +84,7 @@ type Caller struct {
 	IsSuspended bool // another key manager has issued the token to a suspended application
 
 	hasUnnamedSource bool // it was issued for a token that names no client
+	stranger         stranger
 
 	holders [4]string // whose subscriptions count; the rest is empty
 	behind  string    // of whom only a block counts, each followed by a NUL byte
@@ -98,6 +101,9 @@ func (c *Caller) IsUnnamed() bool { return c.holders[0] == "" || c.hasUnnamedSou
 func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func() bool) Caller {
 	c := t.findHolders(tenant, m, token, isUser)
 	c.hasUnnamedSource = subscription.IsUnnamed(c.holders[2])
+	if !m.Own && c.Application == "" {
+		c.stranger = stranger{is: true, namedOnly: m.NamedOnly, manager: m.ID}
+	}
 	if m.Own && token.APIKeyOf != "" {
 		token.Behind = append(slices.Clip(token.Behind), token.ClientID)
 	}
@@ -192,13 +198,13 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 	for _, holder := range c.holders {
 		access = max(access, t.findAccess(a, holder))
 	}
-	return Verdict(a.Subscription.Decide(access, c.IsSandbox))
+	return Verdict(t.ruleFor(a, c).Decide(access, c.IsSandbox))
 }
 
 // CountScopes returns those of the caller's scopes that count at an API which has admitted it: the scopes of its subscriptions, or
-// all at an open API. It allocates only if one does not count.
+// all at an API that is open to it. It allocates only if one does not count.
 func (t *Table) CountScopes(a *API, c *Caller) string {
-	if a.Tenant == "" || !a.Subscription.Required || c.Scope == "" {
+	if a.Tenant == "" || c.Scope == "" || !t.ruleFor(a, c).Required {
 		return c.Scope
 	}
 	var found [len(c.holders)]*Subscription

@@ -45,6 +45,8 @@ func (a Access) Covers(isSandbox bool) bool { return a == AllKeys || a == Sandbo
 type Rule struct {
 	Required   bool `json:"required,omitempty"`
 	HasSandbox bool `json:"sandbox,omitempty"`
+	// NoPartners means that Required holds for a partner's application all the same. Whoever knows the caller sets it before Decide.
+	NoPartners bool `json:"no_partners,omitempty"`
 }
 
 // Verdict says why an API refuses a caller. Gateways report these words.

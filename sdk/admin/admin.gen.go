@@ -23,6 +23,9 @@ type API struct {
 	// AllowedOrigins The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend
 	AllowedOrigins []string `json:"allowed_origins,omitzero"`
 
+	// AnyAudience `open_to` counts although the API has no audience, so any token of those servers passes that names no particular API. It is left out where it has no effect
+	AnyAudience *bool `json:"any_audience,omitzero"`
+
 	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
@@ -76,7 +79,7 @@ type API struct {
 	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled bool `json:"enabled"`
 
-	// KeepHost If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own
+	// KeepHost If true, the gateway's proxy sends the host of `address`, or without one the caller's Host header, instead of the backend's own
 	KeepHost *bool `json:"keep_host,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
@@ -87,6 +90,9 @@ type API struct {
 
 	// Name Required on creation
 	Name string `json:"name"`
+
+	// OpenTo Only for an open API: the other key managers whose every client may call it. It needs an `audience`, or `any_audience`
+	OpenTo []string `json:"open_to,omitzero"`
 
 	// Openapi The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
 	Openapi APIDocument `json:"openapi,omitzero"`
@@ -100,16 +106,22 @@ type API struct {
 	// OwnerName Read-only. The username of the owner, for her and for administrators
 	OwnerName string `json:"owner_name,omitzero"`
 
-	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
+	// Partners Partners find it too, as far as `visibility` includes them, and can call it if it is open. Otherwise only an administrator can subscribe them
 	Partners *bool `json:"partners,omitzero"`
 
-	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked
+	// PassIdentity If true, a backend for which the gateway has a credential also gets the caller's identity headers, address and cookies
+	PassIdentity *bool `json:"pass_identity,omitzero"`
+
+	// PassPreflights If true, a CORS preflight needs no token behind another proxy or the Go SDK, so the backend must answer it without data
+	PassPreflights *bool `json:"pass_preflights,omitzero"`
+
+	// PassToken If true, the backend gets the caller's access token, but never an API key. If access_tokens is false, it passes Authorization unchecked
 	PassToken *bool `json:"pass_token,omitzero"`
 
 	// Plans The plans that it offers. Without any there is no limit
 	Plans []string `json:"plans,omitzero"`
 
-	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
+	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners`
 	PublicDocs *bool `json:"public_docs,omitzero"`
 
 	// Sandbox Whether the API takes sandbox keys
@@ -121,7 +133,7 @@ type API struct {
 	// Scopes Only for an MCP server. Every request needs all of these scopes
 	Scopes []string `json:"scopes,omitzero"`
 
-	// Subscription How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client
+	// Subscription How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to the tenant's own clients and its applications' keys
 	Subscription string `json:"subscription,omitzero"`
 
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
@@ -220,8 +232,11 @@ type APIDocument struct {
 // APIImport defines model for APIImport.
 type APIImport struct {
 	// Address Replaces the document's address
-	Address  string   `json:"address,omitzero"`
-	Audience []string `json:"audience,omitzero"`
+	Address string `json:"address,omitzero"`
+
+	// AnyAudience `open_to` counts although the API has no audience, so any token of those servers passes that names no particular API. It is left out where it has no effect
+	AnyAudience *bool    `json:"any_audience,omitzero"`
+	Audience    []string `json:"audience,omitzero"`
 
 	// Backend As for an API. It replaces the document's, or the earlier version's
 	Backend string `json:"backend,omitzero"`
@@ -239,14 +254,17 @@ type APIImport struct {
 	// Name The API to create or update. By default, it is made from the document's title, and another version of the API is never replaced
 	Name string `json:"name,omitzero"`
 
+	// OpenTo Only for an open API: the other key managers whose every client may call it. It needs an `audience`, or `any_audience`
+	OpenTo []string `json:"open_to,omitzero"`
+
 	// Overwrite If true, the document also replaces what was changed by hand
 	Overwrite *bool  `json:"overwrite,omitzero"`
 	Owner     string `json:"owner,omitzero"`
 
-	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
+	// Partners Partners find it too, as far as `visibility` includes them, and can call it if it is open. Otherwise only an administrator can subscribe them
 	Partners *bool `json:"partners,omitzero"`
 
-	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
+	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners`
 	PublicDocs *bool `json:"public_docs,omitzero"`
 	Sandbox    *bool `json:"sandbox,omitzero"`
 
@@ -354,6 +372,9 @@ type APIMembers struct {
 	// AllowedOrigins The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend
 	AllowedOrigins []string `json:"allowed_origins,omitzero"`
 
+	// AnyAudience `open_to` counts although the API has no audience, so any token of those servers passes that names no particular API. It is left out where it has no effect
+	AnyAudience *bool `json:"any_audience,omitzero"`
+
 	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
@@ -409,7 +430,7 @@ type APIMembers struct {
 	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled *bool `json:"enabled,omitzero"`
 
-	// KeepHost If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own
+	// KeepHost If true, the gateway's proxy sends the host of `address`, or without one the caller's Host header, instead of the backend's own
 	KeepHost *bool `json:"keep_host,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
@@ -420,6 +441,9 @@ type APIMembers struct {
 
 	// Name Required on creation
 	Name string `json:"name,omitzero"`
+
+	// OpenTo Only for an open API: the other key managers whose every client may call it. It needs an `audience`, or `any_audience`
+	OpenTo []string `json:"open_to,omitzero"`
 
 	// Openapi The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
 	Openapi APIDocument `json:"openapi,omitzero"`
@@ -433,16 +457,22 @@ type APIMembers struct {
 	// OwnerName Read-only. The username of the owner, for her and for administrators
 	OwnerName string `json:"owner_name,omitzero"`
 
-	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
+	// Partners Partners find it too, as far as `visibility` includes them, and can call it if it is open. Otherwise only an administrator can subscribe them
 	Partners *bool `json:"partners,omitzero"`
 
-	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked
+	// PassIdentity If true, a backend for which the gateway has a credential also gets the caller's identity headers, address and cookies
+	PassIdentity *bool `json:"pass_identity,omitzero"`
+
+	// PassPreflights If true, a CORS preflight needs no token behind another proxy or the Go SDK, so the backend must answer it without data
+	PassPreflights *bool `json:"pass_preflights,omitzero"`
+
+	// PassToken If true, the backend gets the caller's access token, but never an API key. If access_tokens is false, it passes Authorization unchecked
 	PassToken *bool `json:"pass_token,omitzero"`
 
 	// Plans The plans that it offers. Without any there is no limit
 	Plans []string `json:"plans,omitzero"`
 
-	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
+	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners`
 	PublicDocs *bool `json:"public_docs,omitzero"`
 
 	// Sandbox Whether the API takes sandbox keys
@@ -454,7 +484,7 @@ type APIMembers struct {
 	// Scopes Only for an MCP server. Every request needs all of these scopes
 	Scopes []string `json:"scopes,omitzero"`
 
-	// Subscription How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client
+	// Subscription How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to the tenant's own clients and its applications' keys
 	Subscription string `json:"subscription,omitzero"`
 
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
@@ -523,6 +553,12 @@ type APIOperation struct {
 
 	// UsersOnly If true, the token must stand for a user. API keys and the tokens of clients and workloads are refused
 	UsersOnly *bool `json:"users_only,omitzero"`
+
+	// Websocket If true, a public operation also takes a WebSocket handshake
+	Websocket *bool `json:"websocket,omitzero"`
+
+	// WithoutSlash Only with the path /. If true, it stands for the context alone, and /* decides about the context with a final slash
+	WithoutSlash *bool `json:"without_slash,omitzero"`
 }
 
 // APIUsage defines model for APIUsage.
@@ -2625,6 +2661,9 @@ type ExplainRequest struct {
 
 	// URL The full URL or path, as the client sent it. If omitted, the token must be valid for every operation
 	URL string `json:"url,omitzero"`
+
+	// Websocket If true, the request is a WebSocket handshake
+	Websocket *bool `json:"websocket,omitzero"`
 }
 
 // Explanation defines model for Explanation.
@@ -6742,7 +6781,7 @@ type ListAPIsParams struct {
 	// Unconfirmed Return only APIs that wait for an administrator's confirmation
 	Unconfirmed bool `form:"unconfirmed,omitempty" json:"unconfirmed,omitzero"`
 
-	// Open Return only the enabled APIs that need no subscription
+	// Open Return only the enabled APIs that need no subscription, not even of a partner
 	Open bool `form:"open,omitempty" json:"open,omitzero"`
 }
 

@@ -12,9 +12,11 @@ import (
 //   - Scheme and Token are the two parts of the header Authorization. The scheme is Bearer by default.
 //   - API and Tenant name the API whose rules apply. Method, MethodOverride and URL select its operation.
 //   - APIKey is a key from another place than Authorization. ClientAddress is for keys that are limited to networks,
-//     and for the rates of public operations.
+//     and for the rates of public operations. ForwardedFor has the addresses that the client itself has reported.
 //   - DPoP is the value of that header, and ClientCert the client's TLS certificate in DER. Bound tokens need them.
-//   - Preflight marks a CORS preflight, which needs no token.
+//   - Preflight marks a CORS preflight. It needs no token at an API with pass_preflights, or if you set FiltersPreflight
+//     and send only the status and the CORS headers of the answer.
+//   - WebSocket marks a handshake, which a public operation refuses unless it is marked for one.
 //   - MCP selects the rules for tools if the API is an MCP server. See [ReadMCPHeaders].
 //
 // [core.Request] has the details.

@@ -228,7 +228,7 @@ type Gateway struct {
 	Audience        []string      `key:"audience" help:"Audiences of this gateway. A token's aud must contain one of them, unless the API has its own audience. If empty, only tokens that are meant for no particular recipient are accepted. * accepts every audience."`
 	AllowUnnamedAPI bool          `key:"allow_unnamed_api" help:"Accept any valid token if the proxy names no API. No subscription or scope is checked then. Without this setting or audience, such requests are refused."`
 	ClockSkew       time.Duration `key:"clock_skew" default:"60s" min:"1s" max:"10m" help:"How far the gateway's clock may differ from the clock of a token's issuer. The gateway accepts a token for this long after the token has expired."`
-	Preflights      string        `key:"preflights" default:"pass" oneof:"pass check" help:"Handling of CORS preflight requests, which never have a token. pass lets them reach the backend and lets browsers read refusals. check treats them like other requests."`
+	Preflights      string        `key:"preflights" default:"pass" oneof:"pass check" help:"Handling of CORS preflight requests, which never have a token. pass lets them reach the backend through the reverse proxy and at APIs with pass_preflights, and lets browsers read refusals. check treats them like other requests."`
 
 	GossipAddr      string `key:"gossip_addr" help:"Listen address (TCP and UDP) for gossip with the nodes. Without gossip_addr, the gateway uses only the listed nodes."`
 	GossipAdvertise string `key:"gossip_advertise_addr" help:"host:port at which nodes and other gateways reach gossip_addr. The default is the value of gossip_addr. Port 0 stands for the port that the process listens on."`

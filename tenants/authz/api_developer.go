@@ -93,7 +93,7 @@ func (d apiDeveloper) checkSubscription(next *state.Subscription) error {
 		return err
 	}
 	api, err := d.findAPI(tenant, next.GetApi())
-	if err != nil || api == nil || api.GetPartners() {
+	if err != nil || api == nil || api.IsOpenToPartners() {
 		return err
 	}
 

@@ -26,7 +26,7 @@ func (f *mcpFixture) createKey(application string, body object) (key, path strin
 
 func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 	post := func(body string, header ...string) Response {
-		return f.at(t, "proxy_listen").Send("POST", "/mcp", body, append(header, "Host", mcpHost, "X-Forwarded-For", "192.0.2.7")...)
+		return f.at(t, "proxy_listen").Send("POST", "/mcp", body, append(header, "Host", mcpHost)...)
 	}
 	reader, _ := f.createKey("reader", object{"apis": []string{"shop"}, "scopes": []string{"orders:read"}, "networks": []string{"127.0.0.1"}})
 	r := post(listTools, "ApiKey", reader, "X-API-Key", "secret", "X-Flag-Key", "secret", "X_Flag_Key", "secret")
@@ -39,7 +39,7 @@ func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 	assert.Equal(t, 200, r.Status, "a key in the API's own header: %s", r.Body)
 	assert.NotContains(t, r.Body, plain, "a key in the API's own header")
 	remote, _ := f.createKey("remote", object{"apis": []string{"shop"}, "networks": []string{"192.0.2.0/24"}})
-	expectChallenge(t, "a forged address", post(listTools, "ApiKey", remote), 403, "wrong_network")
+	expectChallenge(t, "a forged address", post(listTools, "ApiKey", remote, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
 
 	expectChallenge(t, "a key without the tool's scope", post(deleteOrder, "ApiKey", reader), 403, `scope="orders:read orders:admin"`)
 	explanation := f.acme.Await(200, "POST", "/admin/v1/explain",

@@ -16,7 +16,7 @@ import (
 
 const (
 	otherMCP = "https://other.example.com/mcp"
-	shopAPI  = `{"name":"shop","subscription":"open","kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"operations":[
+	shopAPI  = `{"name":"shop","subscription":"open","pass_preflights":true,"kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"operations":[
 		{"tool":"delete_order","scopes":["orders:admin"]},{"tool":"add_order","scopes":["orders:write"]},
 		{"mcp_method":"resources/read","mcp_name":"file:///staff/*","scopes":["staff","teams"]},{"method":"GET","path":"/health","public":true}]}`
 	otherAPI = `{"name":"other","subscription":"open","kind":"mcp","audience":"` + otherMCP + `","scopes":["other:use"]}`
@@ -36,6 +36,7 @@ func TestMCPServersAreValidated(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, list.Items[0].Requires, "mcp", "a gateway without rules for tools would serve the API")
 
+	b.openToAll("shop")
 	token := b.partners["acme"].Token("k1", map[string]any{"aud": mcp + "/", "scp": "orders:read"})
 	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}
 	for range 2 { // the second start reads the cache file

@@ -90,7 +90,8 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 	const acme = "/admin/v1/key-managers/acme"
 	assert.Contains(t, listChanges(b.tryWrite("PATCH", acme, object{"enabled": false})), "-Shop ledger key_manager_disabled")
 	assert.Contains(t, listChanges(b.tryWrite("DELETE", acme+"?force=true", nil)), "-Shop ledger key_manager_refused")
-	assert.Contains(t, listChanges(b.tryWrite("PATCH", api, object{"subscription": "open"})), "+*acme ledger")
+	assert.NotContains(t, listChanges(b.tryWrite("PATCH", api, object{"subscription": "open"})), "+*acme ledger")
+	assert.Contains(t, listChanges(b.tryWrite("PATCH", api, object{"subscription": "open", "open_to": []string{"acme"}})), "+*acme ledger")
 	b.Expect(400, "PATCH", api+"?dry_run=false", object{"enabled": false})
 	b.Expect(400, "PATCH", api+"?dry_run=true", object{"subscription": "never"})
 	assert.Equal(t, stored, b.Await(200, "GET", api, nil).Body, "a dry run has changed the API")

@@ -10,7 +10,7 @@ import (
 func TestABlockEndsTheTokensFromBeforeTheAPIHadItsAudience(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
-	b.patch("apis/ledger", 200, `{"audience":[]}`)
+	b.patch("apis/ledger", 200, `{"audience":[],"any_audience":true}`)
 	tokens, app := map[string]string{}, b.createApp("Shop")
 	for _, id := range []string{"early", "assigned", "late", "honest"} {
 		tokens[id] = b.createMachine(id, object{"resources": []string{ledger}}).getLedgerToken()

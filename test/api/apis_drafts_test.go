@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -135,6 +136,17 @@ func fieldEdits() []fieldEdit {
 		{"backend_jwt", waits, object{"backend_jwt": true}, nil},
 		{"backend_audience", waits, object{"backend_audience": "https://payroll.internal"}, nil},
 		{"pass_token", waits, object{"pass_token": true}, nil},
+		{"hides_caller", waits, object{"pass_identity": true}, nil},
+		{"checks_preflights", waits, object{"pass_preflights": true}, nil},
+		{"open_to", waits, object{"open_to": []string{"corp"}, "any_audience": true}, object{"subscription": "open"}},
+		{
+			"operations", waits, object{"operations": []object{{"path": "/feed", "public": true, "websocket": true}}},
+			object{"operations": []object{{"path": "/feed", "public": true}}},
+		},
+		{
+			"operations", waits, object{"operations": []object{{"path": "/", "public": true}}},
+			object{"operations": []object{{"path": "/", "public": true, "without_slash": true}}},
+		},
 	}
 }
 
@@ -146,6 +158,7 @@ func TestEachFieldOfAnAPIWaitsOrIsMarkedFree(t *testing.T) {
 	for _, name := range []string{"gold", "silver"} {
 		s.create("plans", object{"name": name})
 	}
+	s.create("key-managers", testpeer.NewIssuer(t, "corp", "corp_.+").KeyManager(object{"order": 1, "kind": "reference", "value": "corp_"}))
 	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "earlier"})
 	original := s.Expect(200, "GET", draftedAPI, nil).JSON
 

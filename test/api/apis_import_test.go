@@ -43,6 +43,7 @@ func TestGatewaysEnforceAnImportedDocument(t *testing.T) {
 	b.Await(200, "POST", apiImports, object{"document": tasksDocument})
 	b.expectAtTasks(gateway.NotSubscribed, "/5", "run")
 	b.Await(200, "PATCH", "/admin/v1/apis/tasks", object{"subscription": "open"})
+	b.openToAll("tasks")
 	for range 2 { // the second time from the cache file
 		b.expectAtTasks("", "/5", "run")
 		b.expectAtTasks("", "/5:cancel", "stop run")
@@ -103,7 +104,9 @@ func newLargeDocument() string {
 func TestAnAPICanHaveThousandsOfOperations(t *testing.T) {
 	t.Parallel()
 	b := newImportFixture(t)
-	b.Await(200, "POST", apiImports, object{"document": newLargeDocument(), "subscription": "open"})
+	b.Await(200, "POST", apiImports, object{
+		"document": newLargeDocument(), "subscription": "open", "open_to": []string{"acme"}, "any_audience": true,
+	})
 	const last = "/projects/p/locations/l/collection1999/5:cancel"
 	for range 2 { // the second time from the cache file
 		b.expectAtTasks("", last, longScope+"run "+longScope+"area1999")

@@ -12,7 +12,7 @@ func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 	t.Parallel()
 
 	b := newGatewayFixture(t)
-	b.create("apis", object{
+	b.createOpenAPI(object{
 		"name": "me", "subscription": "open", "operations": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}},
 	})
 	at := func(token, path string) gateway.Request {
@@ -52,7 +52,7 @@ func TestNoUpdateTrustsANewKeyManagerWithADeletedOnesName(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	const path = "/admin/v1/apis/orders"
-	b.create("apis", object{"name": "orders", "subscription": "open", "key_managers": []string{"acme"}})
+	b.createOpenAPI(object{"name": "orders", "subscription": "open", "key_managers": []string{"acme"}})
 	b.Await(204, "DELETE", "/admin/v1/key-managers/acme?force=true", nil)
 	b.Await(200, "PATCH", path, object{"description": "without it"})
 	b.create("key-managers", b.partners["acme"].KeyManager(object{"order": 1, "kind": "reference", "value": "acme_"}))
@@ -65,5 +65,7 @@ func TestNoUpdateTrustsANewKeyManagerWithADeletedOnesName(t *testing.T) {
 	b.Await(200, "PUT", path, stored.Body)
 	b.checkDecision("after it was sent back", request, gateway.KeyManagerNotAtAPI)
 	b.Await(200, "PATCH", path, object{"key_managers": []string{"acme"}})
+	b.awaitReason(gateway.NotSubscribed, request) // nor is the API open to the new one's clients
+	b.openToAll("orders")
 	b.awaitReason("", request)
 }

@@ -60,7 +60,7 @@ func TestABlockHoldsWhenASuspendedApplicationIsSharedAgain(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
 	acme, developer := b.createTenant("acme"), b.createDeveloper()
-	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "subscription": "open"})
+	acme.createOpenAPI(object{"name": "ledger", "subscription": "open"})
 	app := developer.createApp("Shop")
 	b.linkOwnClient(developer, app, "till", "PRODUCTION")
 	b.Await(200, "PATCH", app, object{"tenants": []string{"acme"}})
@@ -188,7 +188,7 @@ func TestARestoreKeepsTheLinksOfADisabledApplication(t *testing.T) {
 func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
-	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
+	f.createOpenAPI(object{"name": "ledger", "audience": ledger, "subscription": "open"})
 	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 	gate := f.createMachine("gate", object{
 		"grant_types": []string{agentExchange, bearer}, "resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
@@ -222,7 +222,7 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
-	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
+	f.createOpenAPI(object{"name": "ledger", "audience": ledger, "subscription": "open"})
 	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
 	f.createMachine("job", object{"resources": []string{ledger}})
 	f.create("trusted-issuers", object{
@@ -239,7 +239,7 @@ func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
 func TestNothingIsIssuedForAnAccessTokenThatNamesNoClient(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
-	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
+	f.createOpenAPI(object{"name": "ledger", "audience": ledger, "subscription": "open"})
 	f.createMachine("job", object{"resources": []string{ledger}})
 	f.create("trusted-issuers", object{
 		"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "client_id": "job", "bound_claims": object{"sub": []string{"job"}},
@@ -405,7 +405,7 @@ func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
 	b.addOkta("corp", other.URL)
 	b.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
 	b.create("scopes", object{"name": "audit", "assigned_only": true})
-	b.create("apis", object{"name": "bank", "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"pay"}}}})
+	b.createOpenAPI(object{"name": "bank", "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"pay"}}}})
 	b.create("groups", object{"name": "team"})
 	b.create("users", object{"username": "ann", "password": phrase, "roles": []string{"developer"}, "groups": []string{"team"}})
 	b.patch("tenants/default", 200, `{"grant_types":["password","client_credentials","authorization_code"]}`)

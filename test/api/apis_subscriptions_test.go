@@ -83,7 +83,7 @@ func newLedgerFixture(t *testing.T) *gatewayFixture {
 	b := newGatewayFixture(t)
 	b.createMachine("marker", nil)
 	b.create("roles", object{"name": "boss"})
-	b.create("apis", object{"name": "ledger", "subscription": "open", "audience": []string{ledger}})
+	b.createOpenAPI(object{"name": "ledger", "subscription": "open", "audience": []string{ledger}})
 	return b
 }
 

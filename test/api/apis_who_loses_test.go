@@ -218,7 +218,8 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true, "backend_timeout": "1h",
 			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
 		}, {
-			"openapi": object{"text": tasksDocument}, "title": "Books",
+			"openapi": object{"text": tasksDocument}, "title": "Books", "pass_preflights": true, "pass_identity": true,
+			"open_to": nil, "any_audience": true,
 			"public_docs": together{"visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true},
 		}},
 		other: []object{{

@@ -42,7 +42,7 @@ func newSignalFixture(t *testing.T, members object) *signalFixture {
 		"name": "corp", "issuer": f.corp.URL, "client_id": "keyraft", "client_secret": "s3cret", "provision": true,
 		"signals": object{"delivery": "push", "audience": "stream"},
 	}, members))
-	f.create("apis", object{"name": "orders", "subscription": "open", "context": "/orders"})
+	f.createOpenAPI(object{"name": "orders", "subscription": "open", "context": "/orders"})
 	f.credential = text(f.create("gateways", object{"name": "edge"}), "credential")
 	f.startGateway()
 	t.Cleanup(func() { f.close() })

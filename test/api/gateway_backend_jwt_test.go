@@ -148,7 +148,7 @@ func TestTheBackendLearnsWhoCallsAtEveryDoor(t *testing.T) {
 
 	var forged []string
 	for _, name := range []string{
-		"Keyraft-Application", "keyraft-key-type", "Keyraft-Claim-Given-Name", "Keyraft-Assertion", "JWT-Assertion",
+		"Keyraft-Application", "keyraft-key-type", "Keyraft-Assertion", "JWT-Assertion",
 	} {
 		forged = append(forged, "X-"+name, "forged")
 	}
@@ -168,6 +168,7 @@ func TestTheBackendLearnsWhoCallsAtEveryDoor(t *testing.T) {
 		assert.NotContains(t, fmt.Sprint(anonymous.header), "forged", name)
 		assert.Empty(t, anonymous.header.Get("X-Keyraft-Assertion"), name)
 		for _, spelling := range []string{
+			"X-Keyraft-Claim-Given-Name",
 			"X-Keyraft-Claim-Admin", "X_Keyraft_Claim_Org", "X-Keyraft-Key_Type", "x_jwt_assertion", "X.Keyraft.Subject",
 		} {
 			got := send("/plain/a", "Authorization", jwt, spelling, "forged")
@@ -280,7 +281,7 @@ func TestClaimsOfOtherServersReachTheBackendMapped(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"claim_mappings":[{"remote":"sub","local":"person"}]}`)
-	b.create("apis", object{"name": "orders", "subscription": "open", "claim_headers": []string{"person"}})
+	b.createOpenAPI(object{"name": "orders", "subscription": "open", "claim_headers": []string{"person"}})
 	for _, token := range []string{b.partners["acme"].Token("k1", nil), "acme_token"} {
 		header := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, "X-Keyraft-Claim-Person")
 		assert.Equal(t, "bob", header.Get("X-Keyraft-Claim-Person"))
@@ -298,7 +299,7 @@ func TestAClaimMappingTurnsNoClientIntoAUserForWSO2sBackends(t *testing.T) {
 	b := newGatewayFixture(t)
 	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"wso2_compatibility": true})
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"claim_mappings":[{"remote":"preferred_username","local":"login"}]}`)
-	b.create("apis", object{"name": "orders", "subscription": "open", "backend_jwt": true})
+	b.createOpenAPI(object{"name": "orders", "subscription": "open", "backend_jwt": true})
 	jwks, err := b.g.BackendKeys()
 	require.NoError(t, err)
 	for name, want := range map[string]string{"service-account-shop": "APPLICATION", "ann": "APPLICATION_USER"} {
@@ -311,7 +312,7 @@ func TestAClaimMappingTurnsNoClientIntoAUserForWSO2sBackends(t *testing.T) {
 func TestNobodyTakesTheBackendsJWTForAToken(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", object{"name": "orders", "subscription": "open", "backend_jwt": true, "claim_headers": []string{"typ", "token_use"}})
+	b.createOpenAPI(object{"name": "orders", "subscription": "open", "backend_jwt": true, "claim_headers": []string{"typ", "token_use"}})
 	token := b.partners["acme"].Token("k1", object{"claim typ": "Bearer", "token_use": "access"})
 	jwt := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, gateway.HeaderAssertion).Get(gateway.HeaderAssertion)
 	jwks, err := b.g.BackendKeys()

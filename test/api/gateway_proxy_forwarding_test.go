@@ -198,8 +198,8 @@ func TestTheBackendLearnsWhoCalledWhichAddress(t *testing.T) {
 	}
 
 	f.change(object{"address": "https://shop.example:8443/shop", "backend": f.backend, "keep_host": true})
-	want = object{"For": "127.0.0.1", "Proto": "https", "Host": "shop.example:8443", "Port": "8443", "Own": "Other.example:81"}
-	assert.Equal(t, want, ask(direct, "Other.example:81", "http"), "with an address, the whole path and the caller's Host")
+	want = object{"For": "127.0.0.1", "Proto": "https", "Host": "shop.example:8443", "Port": "8443", "Own": "shop.example:8443"}
+	assert.Equal(t, want, ask(direct, "Other.example:81", "http"), "with an address, the whole path and keep_host")
 }
 
 // withoutOwnHost checks that the backend has got its own Host, and returns the rest of what echoForwarded has seen.

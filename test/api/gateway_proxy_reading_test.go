@@ -26,7 +26,8 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 	reader := proxy.As(token)
 
 	t.Run("a public API on the same backend", func(t *testing.T) {
-		f.acme.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"site","context":"/","operations":[{"path":"/*","public":true}]}`)
+		f.acme.Await(201, "POST", "/admin/v1/apis",
+			`{"subscription":"open","name":"site","context":"/","operations":[{"path":"/*","public":true,"websocket":true}]}`)
 		defer f.acme.Send("DELETE", "/admin/v1/apis/site", nil)
 		testwait.Until(t, "the public API", func() bool { return proxy.Send("GET", "/a", nil).Status == 200 })
 		for _, path := range []string{"//x/mcp", "///x/plain", "/%5Cx/plain", "/%2570lain", "/a/%252e%252e/plain", "/shop", "/SHOP/"} {

@@ -17,8 +17,8 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 	t.Parallel()
 	const other, orders = "https://other.example", "https://orders.example"
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "open", "subscription": "open"})
-	b.create("apis", map[string]any{"name": "orders", "subscription": "open", "audience": []string{"https://ORDERS.example:443/"}})
+	b.createOpenAPI(map[string]any{"name": "open", "subscription": "open"})
+	b.createOpenAPI(map[string]any{"name": "orders", "subscription": "open", "audience": []string{"https://ORDERS.example:443/"}})
 	acme := b.partners["acme"]
 	for _, format := range []string{"jwt", "opaque"} {
 		secret := b.create("clients",
@@ -78,6 +78,8 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 	b := newGatewayFixture(t)
 	b.Await(400, "POST", "/admin/v1/apis", `{"name":"shop","operations":[{"path":"/a","scopes":["read"],"public":true}]}`)
 	b.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"shop","operations":[{"method":"GET","path":"/catalog/*","scopes":[],"public":true},{"path":"/cart","scopes":[]}]}`)
+	b.openToAll("shop")
+	b.awaitTenantReceipt()
 	token := b.partners["acme"].Token("k1", nil)
 	catalog := gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5"}
 
@@ -96,12 +98,14 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 			{gateway.Request{API: "shop", Method: "PUT", URL: "/catalog/5"}, false, gateway.NoToken},
 			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/../cart"}, false, gateway.NoToken},
 			{gateway.Request{Method: "GET", URL: "/catalog/5"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true}, true, ""},
-			{gateway.Request{Method: "OPTIONS", URL: "/cart", Preflight: true}, true, ""},
+			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true}, true, ""},
+			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
+			{gateway.Request{Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
 			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, MethodOverride: "GET"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/cart", Preflight: true}, false, gateway.NoToken},
-			{gateway.Request{API: "none", Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true, MethodOverride: "GET"}, false,
+				gateway.NoToken},
+			{gateway.Request{API: "shop", Method: "GET", URL: "/cart", Preflight: true, FiltersPreflight: true}, false, gateway.NoToken},
+			{gateway.Request{API: "none", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true}, false, gateway.NoToken},
 		} {
 			who, err := b.g.Validate(t.Context(), tt.r)
 			name := fmt.Sprintf("%s %s at %q", tt.r.Method, tt.r.URL, tt.r.API)

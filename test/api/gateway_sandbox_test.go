@@ -54,7 +54,7 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 	b.linkAtAcme(app, "PRODUCTION", "production")
 	b.linkAtAcme(app, "SANDBOX", "sandbox")
 	for _, name := range []string{"orders", "stock"} {
-		b.create("apis", object{"name": name, "context": "/" + name, "subscription": "open", "sandbox": true})
+		b.createOpenAPI(object{"name": name, "context": "/" + name, "subscription": "open", "sandbox": true})
 		b.awaitReason("", core.Request{Token: b.partners["acme"].Token("k1", nil), API: name})
 	}
 

@@ -33,7 +33,7 @@ func TestRevocationsAndBlocksHoldWhenARecordGetsAnotherIssuer(t *testing.T) {
 	t.Parallel()
 	const moved = "https://moved.example"
 	f := newForeignFixture(t, nil)
-	f.create("apis", object{"name": "open", "subscription": "open", "audience": []string{"urn:open"}})
+	f.createOpenAPI(object{"name": "open", "subscription": "open", "audience": []string{"urn:open"}})
 	f.create("subscriptions", object{"api": "open", "key_manager": "world", "client_id": "shop", "state": "blocked"})
 	ann, bob := f.jwt(object{"iss": moved, "sub": "ann"}), f.jwt(object{"iss": moved, "sub": "bob"})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})

@@ -34,7 +34,7 @@ func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 func TestGatewayAndNodeReadPathsAlike(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "users", "subscription": "open", "context": "/users", "operations": []any{
+	b.createOpenAPI(map[string]any{"name": "users", "subscription": "open", "context": "/users", "operations": []any{
 		map[string]any{"path": "/admin", "scopes": []string{}},
 		map[string]any{"path": "/users/admin", "scopes": []string{"admin"}}, map[string]any{"path": "/*", "scopes": []string{}},
 	}})

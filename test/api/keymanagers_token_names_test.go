@@ -36,7 +36,7 @@ func TestBothVersionsOfEntraTokens(t *testing.T) {
 		"certificates": object{"kind": "jwks", "value": entra.URL + "/jwks"}, "endpoints": object{"token": entra.URL + "/token"},
 		"connection": object{"azure_ad_client_id": "keyraft", "azure_ad_client_secret": "s3cret"},
 	})
-	b.create("apis", object{
+	b.createOpenAPI(object{
 		"name": "orders", "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"Orders.Read"}}},
 	})
 	// The defaults come back in the answer. Saving them must change nothing.
@@ -133,7 +133,7 @@ func TestATokenFromAFastClockStaysRevokedWhenItsKeyManagerChanges(t *testing.T) 
 func TestNoTokenPassesUncheckedBesideAnother(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", object{"name": "orders", "subscription": "open", "token_header": "X-Token"})
+	b.createOpenAPI(object{"name": "orders", "subscription": "open", "token_header": "X-Token"})
 	b.awaitReason("", gateway.Request{Token: "acme_checked", API: "orders"})
 	jwt := b.partners["acme"].Token("k1", nil)
 	for other, isToken := range map[string]bool{"Bearer globex_other": true, "Token " + jwt: true, "Basic YTpi": false} {

@@ -50,7 +50,7 @@ func TestATokensAgeFollowsFromItsExpiry(t *testing.T) {
 func TestTheRecordSuppliesTheAudienceAndTellsUsersApart(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
-	f.create("apis", object{
+	f.createOpenAPI(object{
 		"name": "me", "subscription": "open", "audience": []string{"https://me.example"}, "key_managers": []string{"world"},
 		"operations": []any{object{"path": "/*", "users_only": true}},
 	})

@@ -114,7 +114,7 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 		"writers": {"operations": []any{map[string]any{"path": "/*", "scopes": []string{"write", "admin"}}}},
 	} {
 		members["name"], members["subscription"] = name, "open"
-		b.create("apis", members)
+		b.createOpenAPI(members)
 	}
 
 	at := func(token, api string) gateway.Request {
@@ -154,7 +154,7 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
-	b.create("apis", object{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "operations": []any{
+	b.createOpenAPI(object{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "operations": []any{
 		map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}, map[string]any{
 			"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"},
 		},
@@ -250,7 +250,7 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 func TestChangesReachGateways(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "orders", "subscription": "open"})
+	b.createOpenAPI(map[string]any{"name": "orders", "subscription": "open"})
 	bob := gateway.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders", Method: "GET", URL: "/1"}
 	b.awaitReason("", bob)
 	change := func(path, body string) {
@@ -262,7 +262,7 @@ func TestChangesReachGateways(t *testing.T) {
 		refused       gateway.Reason
 	}{
 		{"key-managers/acme", `{"enabled":false}`, `{"enabled":true}`, gateway.KeyManagerDisabled},
-		{"apis/orders", `{"key_managers":["globex","resident"]}`, `{"key_managers":"all"}`, gateway.KeyManagerNotAtAPI},
+		{"apis/orders", `{"key_managers":["globex","resident"]}`, `{"key_managers":"all","open_to":["acme"]}`, gateway.KeyManagerNotAtAPI},
 		{"apis/orders", `{"operations":[{"method":"GET","path":"/{id}","scopes":["admin"]}]}`, `{"operations":null}`, gateway.InsufficientScope},
 	}
 	for _, c := range changes {
@@ -279,7 +279,7 @@ func TestChangesReachGateways(t *testing.T) {
 
 	b.close()
 	change(changes[0].path, changes[0].on)
-	b.create("apis", map[string]any{"name": "late", "subscription": "open", "key_managers": []string{"globex"}})
+	b.createOpenAPI(map[string]any{"name": "late", "subscription": "open", "key_managers": []string{"globex"}})
 	b.Await(204, "DELETE", "/admin/v1/apis/orders", nil)
 	b.startGateway()
 	other := gateway.Request{Token: b.partners["globex"].Token("k1", nil), API: "late"}
@@ -297,7 +297,7 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 
 	b := newGatewayFixture(t)
 	for i := range 1000 {
-		b.create("apis", map[string]any{"name": fmt.Sprint("api-", i), "subscription": "open"})
+		b.createOpenAPI(map[string]any{"name": fmt.Sprint("api-", i), "subscription": "open"})
 	}
 
 	at := func(token string, i int) gateway.Request {
@@ -361,7 +361,7 @@ func TestGatewayLearnsItsTenantFromItsCredential(t *testing.T) {
 	}
 	partner := testpeer.NewIssuer(t, "partner", "partner_.+")
 	post("/t/shop/admin/v1/key-managers", partner.KeyManager(map[string]any{"order": 1, "kind": "reference", "value": "partner_"}))
-	post("/t/shop/admin/v1/apis", map[string]any{"name": "orders", "subscription": "open"})
+	b.forTenant("shop").createOpenAPI(object{"name": "orders", "subscription": "open"})
 	ours, shopToken := issue("/t/shop", "jwt"), issue("", "jwt")
 
 	b.awaitReason("", gateway.Request{Token: ours}) // a gateway for all tenants, without further configuration

@@ -37,7 +37,8 @@ func TestAPartnerFindsOnlyTheAPIsThatAreOpenedToHer(t *testing.T) {
 		"by-role":    {"visibility": "roles", "visible_roles": []string{"partner"}},
 		"resellers":  {"visibility": "roles", "visible_roles": []string{"reseller"}, "partners": true},
 		"opened":     {"partners": true},
-		"open":       {"subscription": "open"},
+		"open":       {"subscription": "open", "partners": true},
+		"staff-open": {"subscription": "open"},
 	} {
 		members["name"] = name
 		if members["subscription"] == nil {
@@ -49,7 +50,7 @@ func TestAPartnerFindsOnlyTheAPIsThatAreOpenedToHer(t *testing.T) {
 	assert.ElementsMatch(t, []string{"open", "opened"}, pat.listAll(cataloguePath+"?limit=9", "name"))
 
 	app := path.Base(pat.createApp("Shop"))
-	for _, name := range []string{"staff", "developers", "by-role", "resellers"} {
+	for _, name := range []string{"staff", "developers", "by-role", "resellers", "staff-open"} {
 		pat.Expect(404, "GET", cataloguePath+"/"+name, nil)
 		pat.Expect(404, "GET", "/api/am/devportal/v3/apis/"+name, nil)
 		pat.Expect(400, "POST", subscriptions, object{"api": name, "application": app})

@@ -907,7 +907,7 @@ func TestANewTenantGetsNeitherRecordsNorTokensOfADeletedOneOfItsName(t *testing.
 		return acme, acme.AsClient("ci", made.Field("client_secret"))
 	}
 	acme, ci := create()
-	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "payroll", "subscription": "open"})
+	acme.createOpenAPI(object{"name": "payroll", "subscription": "open"})
 	old := acme.As("Bearer " + ownToken(ci, "keyraft:admin"))
 	old.Expect(200, "GET", "/admin/v1/clients", nil)
 	isKnown := func() bool {

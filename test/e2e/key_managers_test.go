@@ -54,7 +54,9 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 
 	for i := range 1000 {
 		api := map[string]any{"name": fmt.Sprint("api-", i), "context": fmt.Sprint("/api-", i), "subscription": "open"}
+		api["open_to"], api["any_audience"] = []string{"acme", "globex", "initech"}, true
 		if i == 7 {
+			api["open_to"] = []string{"globex"}
 			api["key_managers"] = []string{"globex"}
 			api["operations"] = []any{map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}}
 		}

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -74,8 +75,17 @@ func TestGuideAPISIX(t *testing.T) {
 	p.removesOverrides = true
 	p.dropsFigures, p.dropsBodies = true, true // the plugin passes the body on, but not this model of it
 	p.refusesHTTP2 = true
+	p.answersNoPreflights = true
 
+	p.runScript("keyraft api update orders --pass-preflights") // one of the recorded requests is a preflight
+	testwait.Within(t, patience, "the gateway lets preflights pass", func() bool {
+		return sendPreflight(t, "http://"+g.addr(proxyPort), "https://app.example").status == http.StatusOK
+	})
 	p.replayAPISIX()
+	p.runScript("keyraft api update orders --pass-preflights=false --yes")
+	testwait.Within(t, patience, "the gateway refuses preflights", func() bool {
+		return sendPreflight(t, "http://"+g.addr(proxyPort), "https://app.example").status == http.StatusUnauthorized
+	})
 	p.checkProxy()
 }
 

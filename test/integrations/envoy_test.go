@@ -192,6 +192,7 @@ func TestGuideIstio(t *testing.T) {
 	p.dropsRetryAfter = p.fronts
 	p.addsFigures = p.fronts
 	p.passesWebSockets = true
+	p.answersNoPreflights = true
 	p.checkTrustedHeaders(proxyPort)
 	p.checkProxy()
 }

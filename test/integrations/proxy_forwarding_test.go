@@ -118,6 +118,16 @@ func (p *proxyGuide) checkUpgrades() {
 			"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==")
 	}
 
+	p.checkFronts("no WebSocket at a public operation", func(t *testing.T, base string) {
+		assert.Empty(t, sendRaw(t, base, "GET /orders/health", "", handshake()...).header.Get("Got-Upgrade"))
+	})
+
+	p.runScript(`keyraft api update orders --public "GET /health websocket"`)
+	defer p.runScript(`keyraft api update orders --public "GET /health" --yes`)
+	testwait.Within(p.t, patience, "the gateway knows the mark", func() bool {
+		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/validate?api=orders", "",
+			"X-Forwarded-Method", "GET", "X-Forwarded-Uri", "/orders/health", "Sec-WebSocket-Version", "13").status == http.StatusNoContent
+	})
 	p.checkFronts("upgrades limited", func(t *testing.T, base string) {
 		const request = "GET /orders/health"
 		r := sendRaw(t, base, request, "", handshake("X-Original-URL: unwanted")...)

@@ -60,6 +60,8 @@ type proxyGuide struct {
 	addsFigures []int
 	// dropsBodies is set for a proxy that replaces the body of a refusal.
 	dropsBodies bool
+	// answersNoPreflights is set if the test does not run the part of the page that handles CORS.
+	answersNoPreflights bool
 	// refusesHTTP2 is set for a proxy that no gRPC client can call.
 	refusesHTTP2 bool
 	// grpcFront is the port for HTTP/2 without TLS, if the fronts do not speak it.
@@ -152,6 +154,7 @@ func (p *proxyGuide) checkProxy() {
 	p.checkRules()
 	p.checkRequestID()
 	p.checkForgedHeaders()
+	p.checkCredentials()
 	p.checkBackendHeaders()
 	p.checkForwarding()
 	p.checkUpgrades()
@@ -212,9 +215,53 @@ func (p *proxyGuide) checkRules() {
 	})
 	p.checkFronts("public path and preflight", func(t *testing.T, base string) {
 		assertPassed(t, send(t, "GET", base+"/orders/health", ""), "GET /orders/health", anonymous)
-		preflight := send(t, "OPTIONS", base+"/orders/5", "", "Origin", "https://app.example", "Access-Control-Request-Method", "DELETE")
-		assertPassed(t, preflight, "OPTIONS /orders/5", anonymous)
+		assert.Empty(t, sendPreflight(t, base, "https://app.example").header.Get("X-Reached-Api"))
 		assertRefused(t, send(t, "OPTIONS", base+"/orders/5", ""), 401, "Bearer")
+	})
+	if p.answersNoPreflights {
+		return
+	}
+
+	p.checkFronts("the proxy handles CORS", func(t *testing.T, base string) {
+		const page = "https://shop.example"
+		preflight := sendPreflight(t, base, page)
+		assert.Less(t, preflight.status, 300)
+		assert.Empty(t, preflight.header.Get("X-Reached-Api"))
+		assert.Contains(t, preflight.header.Get("Access-Control-Allow-Methods"), "DELETE")
+		assert.Contains(t, preflight.header.Get("Access-Control-Allow-Headers"), "Authorization")
+
+		passed, refused := send(t, "GET", base+"/orders/5", reader, "Origin", page), send(t, "GET", base+"/orders/5", "", "Origin", page)
+		for _, r := range []response{preflight, passed, refused} {
+			assert.Equal(t, []string{page}, r.header.Values("Access-Control-Allow-Origin"), r.status)
+		}
+	})
+}
+
+func sendPreflight(t *testing.T, base, origin string) response {
+	return send(t, "OPTIONS", base+"/orders/5", "", "Origin", origin,
+		"Access-Control-Request-Method", "DELETE", "Access-Control-Request-Headers", "Authorization")
+}
+
+// checkCredentials checks that the API gets the caller's token only if it asks for it, and never a key or Keyraft's cookies.
+func (p *proxyGuide) checkCredentials() {
+	token := p.issue("read")
+	p.checkFronts("credentials stay with the proxy", func(t *testing.T, base string) {
+		r := send(t, "GET", base+"/orders/5", token, "ApiKey", "unwanted", "X-API-Key", "unwanted",
+			"Cookie", `keyraft-session=unwanted; cart="1,2"; __Host-keyraft-portal=unwanted; theme=dark`)
+		require.Equal(t, http.StatusOK, r.status)
+		assert.NotContains(t, r.header.Get("Got-All"), token)
+		assert.NotContains(t, r.header.Get("Got-All"), "unwanted")
+		assert.Contains(t, r.header.Get("Got-All"), `Cookie:[cart="1,2"; theme=dark]`)
+
+		assert.NotContains(t, send(t, "GET", base+"/orders/5", token, "Cookie", "keyraft-session=unwanted").header.Get("Got-All"), "unwanted")
+	})
+
+	p.runScript("keyraft api update orders --pass-token")
+	defer p.runScript("keyraft api update orders --pass-token=false --yes")
+	p.checkFronts("token passed on request", func(t *testing.T, base string) {
+		testwait.Within(t, patience, "the token arrives", func() bool {
+			return strings.Contains(send(t, "GET", base+"/orders/5", token).header.Get("Got-All"), "Authorization:[Bearer "+token+"]")
+		})
 	})
 }
 
@@ -245,14 +292,16 @@ func (p *proxyGuide) checkForgedHeaders() {
 }
 
 func (p *proxyGuide) checkBackendHeaders() {
-	p.runScript("keyraft api update orders --claim-header org --backend-jwt")
+	p.runScript("keyraft api update orders --claim-header org,team --backend-jwt")
 	withoutClaim := p.issue("read")
 	p.runScript("keyraft client update shop --fixed-claim org=Müller")
 	withClaim := p.issue("read")
 
 	var forged []string
 	for _, name := range furtherHeaders {
-		forged = append(forged, name, "forged", name, "forged")
+		if name != "X-Keyraft-Claim-Org" { // some proxies remove it, and behind the others the request is refused
+			forged = append(forged, name, "forged", name, "forged")
+		}
 	}
 
 	p.checkFronts("claims and JWT reach the API", func(t *testing.T, base string) {
@@ -268,11 +317,13 @@ func (p *proxyGuide) checkBackendHeaders() {
 			assert.NotContains(t, fmt.Sprint(r.header), "{http.", "a placeholder of Caddy")
 		}
 
+		assert.NotContains(t, send(t, "GET", base+"/orders/5", withoutClaim, "X-Keyraft-Claim-Org", "forged").header.Get("Got-All"), "forged")
 		if p.listsHeaders {
 			return
 		}
 		for _, name := range []string{
-			"X-Keyraft-Claim-Admin", "X_Keyraft_Subject", "X-Keyraft-Key_Type", "X-Keyraft_Claim-Org", "X_JWT_Assertion", "Server_Software",
+			"X-Keyraft-Claim-Team", "X-Keyraft-Claim-Admin",
+			"X_Keyraft_Subject", "X-Keyraft-Key_Type", "X-Keyraft_Claim-Org", "X_JWT_Assertion", "Server_Software",
 		} {
 			assert.NotContains(t, send(t, "GET", base+"/orders/5", withoutClaim, name, "forged").header.Get("Got-All"), "forged", name)
 		}

@@ -78,7 +78,7 @@ func (s *scenario) newAdministrator(c candidate) *administrator {
 	_, err := a.run("keyraft key-manager create corp " + c.issuer + connection)
 	require.NoError(s.t, err)
 	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{
-		"name": "orders", "audience": ordersAudience, "subscription": "open", "key_managers": []string{"corp"},
+		"name": "orders", "audience": ordersAudience, "subscription": "open", "key_managers": []string{"corp"}, "open_to": []string{"corp"},
 		"operations": []map[string]any{
 			{"path": "/mine", "scopes": []string{"read"}, "users_only": true}, {"path": "/*", "scopes": []string{"read"}},
 		},

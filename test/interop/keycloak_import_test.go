@@ -39,7 +39,7 @@ func TestImportKeycloak(t *testing.T) {
 		s.runCLI(0, "key-manager", "create", "keycloak", old.running.URL+shopPath, "--type", "keycloak",
 			"--connection", "client_id=keyraft", "--connection", "client_secret="+old.running.ClientSecret().Reveal())
 		s.runCLI(0, "api", "create", "orders", "--context", "/orders", "--audience", "https://orders.example",
-			"--key-manager", "keycloak", "--key-manager", "resident", "--subscription", "open")
+			"--key-manager", "keycloak", "--key-manager", "resident", "--subscription", "open", "--open-to", "keycloak")
 		s.awaitStatus("Keycloak's token", old.requestToken(clientForm("billing", secrets["billing"])), "orders", http.StatusNoContent)
 	})
 	folder := t.TempDir()

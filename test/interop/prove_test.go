@@ -62,6 +62,7 @@ func (s *scenario) prove(c candidate) {
 		"profile": {"audience": ordersAudience, "operations": []map[string]any{{"path": "/*", "scopes": []string{"read"}, "users_only": true}}},
 	} {
 		api["name"], api["subscription"], api["key_managers"] = name, "open", []string{"corp"}
+		api["open_to"], api["any_audience"] = []string{"corp"}, true
 		s.do(http.MethodPost, "/admin/v1/apis", api, nil)
 	}
 

@@ -257,6 +257,9 @@ func (w *world) replaceManager() {
 	w.tellChange("the key manager %s is deleted, and added as a new record", k.name)
 	w.do(w.ownerOf(k), "deleteKeyManager?force=true&purge="+oneOf(w, "true", "false"), nil, k.id)
 	w.registerManager(k)
+	for _, t := range k.tenants { // an API is open to the record, and not to its name
+		w.openShop(t)
+	}
 	awaitKeys()
 	w.end(exchangedFrom(k))
 	w.forget(k)

@@ -263,6 +263,16 @@ func (w *world) createAPI() {
 		{"method": "GET", "path": "/read", "scopes": []string{"read"}}, {"method": "GET", "path": "/pay", "scopes": []string{"pay"}},
 		{"method": "GET", "path": "/", "scopes": []string{}},
 	}})
+	w.openShop(w.in)
+}
+
+// openShop opens a tenant's API shop to every client of its key managers.
+func (w *world) openShop(t *tenant) {
+	var names []string
+	for _, k := range where(w.managers, func(k *manager) bool { return slices.Contains(k.tenants, t) }) {
+		names = append(names, k.id)
+	}
+	w.do(w.sites[t].admin, "patchAPI", object{"open_to": names, "any_audience": true}, "shop")
 }
 
 func (w *world) replaceAPI() {

@@ -176,24 +176,33 @@ func (a *api) find(h holder) *subscription {
 
 func (a *api) admitsHolders(isSandbox bool, holders ...holder) bool {
 	isBlocked := func(h holder) bool { return a.find(h).state == blocked }
-	isCovered := func(h holder) bool { return a.find(h).covers(isSandbox) }
 	if slices.ContainsFunc(holders, isBlocked) || isSandbox && !a.hasSandbox {
 		return false
 	}
-	return a.policy == open || slices.ContainsFunc(holders, isCovered)
+	return a.policy == open || a.coversAny(isSandbox, holders)
 }
 
 // admits reports whether a token may call the API, or whether a secret gets a token for it.
 func (a *api) admits(c *credential) bool {
 	isSandbox, holders := a.holdersOf(c)
-	return !c.isNarrowed && a.admitsHolders(isSandbox, holders...)
+	return !c.isNarrowed && a.admitsHolders(isSandbox, holders...) && (a.isOpenTo(c) || a.coversAny(isSandbox, holders))
+}
+
+// isOpenTo reports whether a credential needs no subscription. These APIs name no other server, whose clients thus need an application.
+func (a *api) isOpenTo(c *credential) bool {
+	isStranger := c.kind != apiKey && c.client.manager != nil && c.client.holderIn(a.tenant).app == nil
+	return a.policy == open && !isStranger
+}
+
+func (a *api) coversAny(isSandbox bool, holders []holder) bool {
+	return slices.ContainsFunc(holders, func(h holder) bool { return a.find(h).covers(isSandbox) })
 }
 
 // letsRead reports whether the API admits a credential, and counts its scope read.
 func (a *api) letsRead(c *credential) bool {
 	isSandbox, holders := a.holdersOf(c)
 	givesRead := func(h holder) bool { return a.find(h).covers(isSandbox) && !a.find(h).lacksRead }
-	return a.admits(c) && (a.policy == open || slices.ContainsFunc(holders, givesRead))
+	return a.admits(c) && (a.isOpenTo(c) || slices.ContainsFunc(holders, givesRead))
 }
 
 // givesRead reports whether the API's subscription gives the scope read to an API key. At an open API, a request is enough.

@@ -95,6 +95,9 @@ func (w *world) build() {
 	w.in = w.tenants[0]
 	w.addManager("partner", w.tenants[:1])
 	w.addManager("global", w.tenants)
+	for _, t := range w.tenants {
+		w.openShop(t)
+	}
 	w.startGateway()
 	awaitKeys()
 	w.story = where(w.story, func(line string) bool { return !strings.HasPrefix(line, "\t") })

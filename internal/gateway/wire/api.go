@@ -26,6 +26,7 @@ type API struct {
 	Audience      []string               `json:"audience,omitempty"`
 	Keys          match.APIKeyRule       `json:"api_keys,omitzero"`
 	Subscription  match.SubscriptionRule `json:"subscription,omitzero"`
+	OpenTo        *match.OpenTo          `json:"open_to,omitempty"`
 	AssignedOnly  []string               `json:"assigned_only,omitempty"`
 	Plans         match.Plans            `json:"plans,omitzero"`
 
@@ -35,6 +36,8 @@ type API struct {
 	Token   match.TokenSource `json:"token,omitzero"`
 	Backend match.Backend     `json:"backend,omitzero"`
 	CORS    match.CORS        `json:"cors,omitzero"`
+
+	ChecksPreflights bool `json:"checks_preflights,omitempty"`
 
 	Operations []Operation `json:"operations,omitempty"`
 	MCP        *MCP        `json:"mcp,omitempty"` // nil unless the API is an MCP server
@@ -65,6 +68,8 @@ type Operation struct {
 	UsersOnly bool       `json:"users_only,omitempty"` // the token must stand for a user
 
 	RatePerAddress match.Rate `json:"rate_per_address,omitzero"` // of a public operation
+	NoWebSocket    bool       `json:"no_websocket,omitempty"`    // likewise
+	WithoutSlash   bool       `json:"without_slash,omitempty"`   // of the path /: only the context alone
 }
 
 // KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.

@@ -50,7 +50,8 @@ type Manager struct {
 	MaxTokenLifetime int64           `json:"max_token_lifetime,omitempty"` // seconds
 	// OwnClientID is Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.
 	OwnClientID string `json:"own_client_id,omitempty"`
-	// Requires names the features without which its tokens must be refused. This package knows none.
+	// Requires names the features without which its tokens must be refused. With FeatureOpenTo, no API is open to its
+	// clients without naming it.
 	Requires []string `json:"requires,omitempty"`
 
 	verify.Reading

@@ -17,6 +17,8 @@ const (
 	FeatureUsersOnly        = "users_only"
 	FeatureClaimHeaders     = "claim_headers" // otherwise callers could forge them
 	FeatureTokensOff        = "tokens_off"
+	FeatureOpenTo           = "open_to" // a key manager can require it too
+	FeatureWithoutSlash     = "without_slash"
 )
 
 // FeatureResources marks an API of format 0, whose operations have the name resources. It is no feature of this package, so that such
@@ -25,7 +27,7 @@ const FeatureResources = "resources"
 
 var apiFeatures = []string{
 	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedOperations, FeaturePartialSegments, FeaturePackedOperations,
-	FeatureUsersOnly, FeatureClaimHeaders, FeatureTokensOff,
+	FeatureUsersOnly, FeatureClaimHeaders, FeatureTokensOff, FeatureOpenTo, FeatureWithoutSlash,
 }
 
 // UsedFeatures returns the value of Requires for an otherwise complete definition.
@@ -43,6 +45,8 @@ func (a *API) UsedFeatures() (features []string) {
 	add(FeatureUsersOnly, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.UsersOnly }))
 	add(FeatureClaimHeaders, len(a.Backend.Claims) > 0)
 	add(FeatureTokensOff, a.Token.Off)
+	add(FeatureOpenTo, a.OpenTo != nil && a.OpenTo.IsNarrower)
+	add(FeatureWithoutSlash, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.WithoutSlash }))
 	return features
 }
 
@@ -54,4 +58,9 @@ func (a *API) UnknownFeatures() (unknown []string) {
 		}
 	}
 	return unknown
+}
+
+// UnknownFeatures returns the features in Requires that this package does not know.
+func (m *Manager) UnknownFeatures() []string {
+	return slices.DeleteFunc(slices.Clone(m.Requires), func(feature string) bool { return feature == FeatureOpenTo })
 }

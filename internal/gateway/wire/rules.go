@@ -23,8 +23,8 @@ func (m *Manager) BuildRules() ManagerRules {
 	var errs []error
 	out := &match.Manager{
 		Tenant: m.Tenant, Name: m.Name, ID: m.ID, Issuers: m.Issuers, Own: m.Name == match.Resident, Global: m.Global,
-		Disabled: !m.Enabled || len(m.Requires) > 0, Exchanged: m.TokenType == "exchanged", OwnClientID: m.OwnClientID,
-		JWTsWithoutIss: m.JWTsWithoutIss,
+		Disabled: !m.Enabled || len(m.UnknownFeatures()) > 0, Exchanged: m.TokenType == "exchanged", OwnClientID: m.OwnClientID,
+		JWTsWithoutIss: m.JWTsWithoutIss, NamedOnly: slices.Contains(m.Requires, FeatureOpenTo),
 	}
 	for _, h := range m.TokenHandling {
 		rule := match.Handling{Order: h.Order, Kind: h.Kind, Value: h.Value}
@@ -58,6 +58,7 @@ func (a *API) BuildRules() *match.API {
 		Disabled: !a.Enabled || acceptsNobody || unsupported, Unsupported: unsupported,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation, CORS: a.CORS,
+		OpenTo: a.OpenTo, ChecksPreflights: a.ChecksPreflights,
 	}
 	for _, r := range a.Operations {
 		out.Operations = append(out.Operations, match.Operation(r))
@@ -84,6 +85,7 @@ func DescribeAPI(a *match.API) API {
 		Address:     a.Address,
 		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation, CORS: a.CORS,
+		OpenTo: a.OpenTo, ChecksPreflights: a.ChecksPreflights,
 	}
 	for _, r := range a.Operations {
 		out.Operations = append(out.Operations, Operation(r))

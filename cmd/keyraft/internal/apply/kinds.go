@@ -114,6 +114,7 @@ var kinds = []*kind{
 		references: []reference{
 			{"subscription_role", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"operations.scopes", kindScope},
 			{"operations.scope_sets", kindScope}, {"owner", kindUser}, {"visible_roles", kindRole}, {"plans", kindPlan},
+			{"open_to", kindKeyManager},
 		},
 	},
 	{

@@ -92,13 +92,15 @@ func addAPIFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
 	f.StringArray("operation", nil, `"METHOD PATH=SCOPE,SCOPE": an operation that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (operations)`)
-	f.StringArray("public", nil, `"METHOD PATH": an operation that needs no token; "METHOD PATH=5/min" also limits each network address; may be repeated (operations)`)
+	f.StringArray("public", nil, `"METHOD PATH": an operation that needs no token; "METHOD PATH=5/min" also limits each network address; "GET PATH websocket" also takes WebSockets; may be repeated (operations)`)
 	f.StringArray("closed", nil, `"METHOD PATH": an operation that refuses every request; may be repeated (operations)`)
 	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": an operation that needs the token of a user; may be repeated (operations)`)
 	f.Bool("websocket-token", false, "accept the token in the query or a subprotocol of a WebSocket handshake (websocket_token)")
 	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
-	f.Bool("pass-token", false, "let the gateway's proxy pass the caller's access token to the backend (pass_token)")
-	f.Bool("keep-host", false, "let the gateway's proxy send the caller's Host to the backend, instead of the backend's own (keep_host)")
+	f.Bool("pass-token", false, "let the backend get the caller's access token (pass_token)")
+	f.Bool("pass-identity", false, "tell a backend for which the gateway has a credential who calls, from where, and her cookies (pass_identity)")
+	f.Bool("pass-preflights", false, "behind another proxy, let CORS preflights reach the backend, which must answer them without data (pass_preflights)")
+	f.Bool("keep-host", false, "let the gateway's proxy send the host of --address, or else the caller's, instead of the backend's own (keep_host)")
 	f.Bool("allow-cookies", false, "let pages at the allowed origins send cookies (allow_cookies)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.StringSlice("api-key-query", nil, "query parameters that may hold an API key, for callers that cannot send a header (api_key_query)")
@@ -127,6 +129,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	}
 	forBackend := map[string]string{
 		"websocket-token": "websocket_token", "backend-jwt": "backend_jwt", "pass-token": "pass_token", "keep-host": "keep_host",
+		"pass-identity": "pass_identity", "pass-preflights": "pass_preflights",
 	}
 	if err := setTypedFields(cmd, members, forBackend); err != nil {
 		return err

@@ -17,9 +17,11 @@ func addAccessFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.String("subscription", "", "how a caller gets a subscription: approval (the default), self_service, or open if it needs none (subscription)")
 	f.String("subscription-role", "", "with self_service: role that an application's owner needs; others need an approval (subscription_role)")
+	f.StringSlice("open-to", nil, "with --subscription open: other servers' key managers whose every client may call it (open_to)")
+	f.Bool("any-audience", false, "let --open-to count without an audience: any token passes that names no particular API (any_audience)")
 	f.String("visibility", "", "who finds it in the catalogue: all (the default), roles, or only its subscribers (visibility)")
 	f.StringSlice("visible-role", nil, "roles that find it in the catalogue; implies --visibility roles (visible_roles)")
-	f.Bool("partners", false, "let partners find it and ask for it too; --visible-role partner implies this (partners)")
+	f.Bool("partners", false, "let partners find it and ask for it, or call it if it is open; --visible-role partner implies this (partners)")
 	f.Bool("public-docs", false, "let everybody read it in the catalogue, without an account; implies --partners (public_docs)")
 	f.Bool("sandbox", false, "accept sandbox keys (sandbox)")
 	f.String("owner", "", ownerHelp+" (owner)")
@@ -41,6 +43,9 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 		members["subscription"] = policy
 	}
 
+	if f := cmd.Flag("open-to"); f.Changed {
+		members["open_to"] = append([]string{}, valuesOf(f)...)
+	}
 	if f := cmd.Flag("visible-role"); f.Changed {
 		members["visibility"] = "roles"
 		members["visible_roles"] = valuesOf(f)
@@ -57,5 +62,7 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 	if cmd.Flag("public-docs").Value.String() == "true" {
 		members["partners"] = true
 	}
-	return setTypedFields(cmd, members, map[string]string{"sandbox": "sandbox", "partners": "partners", "public-docs": "public_docs"})
+	return setTypedFields(cmd, members, map[string]string{
+		"sandbox": "sandbox", "partners": "partners", "public-docs": "public_docs", "any-audience": "any_audience",
+	})
 }

@@ -46,15 +46,23 @@ func parseOperations(cmd *cobra.Command) ([]map[string]any, error) {
 	return operations, nil
 }
 
-// parseMarkedOperation returns the operation of one value of --public or --closed. A public one may end in its rate for each address.
+// parseMarkedOperation returns the operation of one value of --public or --closed. A public one may have marks after its path, and
+// end in its rate for each address.
 func parseMarkedOperation(flag, text string) (map[string]any, error) {
 	at, rate, hasRate := strings.Cut(strings.TrimSpace(text), "=")
 	method, path, _ := strings.Cut(at, " ")
-	if !strings.HasPrefix(path, "/") || hasRate && flag != "public" {
+	path, marks, _ := strings.Cut(path, " ")
+	if !strings.HasPrefix(path, "/") || (hasRate || marks != "") && flag != "public" {
 		return nil, usage.Errorf("--%s %q is not \"METHOD PATH\", such as \"GET /health\"", flag, text)
 	}
 
 	operation := map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true}
+	for mark := range strings.FieldsSeq(marks) {
+		if mark != "websocket" && mark != "without-slash" {
+			return nil, usage.Errorf("--public %q has a word after its path that is neither websocket nor without-slash", text)
+		}
+		operation[strings.ReplaceAll(mark, "-", "_")] = true
+	}
 	if !hasRate {
 		return operation, nil
 	}

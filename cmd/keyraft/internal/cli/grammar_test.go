@@ -130,6 +130,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 
 	e.line(0, "api create tools --kind mcp --audience https://mcp.example/mcp")
 	e.line(0, "api create marked --operation GET|/one= --operation GET|/two=")
+	e.line(0, "api create open --audience urn:api:open --subscription open")
 	e.line(0, "cross-app-rule update chat --all-users=false --role own")
 	e.line(0, "identity-provider update public --roles-claim roles")
 	e.line(0, "trusted-issuer update east --roles-claim roles")
@@ -144,7 +145,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 	targets := map[string]string{
 		"user": "alice", "agent": "Helper", "application key": "own production", "trusted-issuer": "east", "cross-app-rule": "chat",
 		"identity-provider": "public", "service-provider": "urn:wiki", "api tool": "tools", "api mcp-rule": "tools", "api scope": "tools",
-		"kerberos-realm": testpeer.Realm + " --keytab-file " + keytab, "api users-only": "marked", "webhook": "crm",
+		"kerberos-realm": testpeer.Realm + " --keytab-file " + keytab, "api users-only": "marked", "webhook": "crm", "api open-to": "open",
 	}
 	samples := map[string]string{
 		"grant": "password refresh_token", "grant-type": "password refresh_token", "id-token-claim": "email name", "host": "#.test",

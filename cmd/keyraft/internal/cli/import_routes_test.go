@@ -173,7 +173,7 @@ func TestTheListsOfAPISIXsAdminAPIAreImported(t *testing.T) {
 func TestAStarWithinAURIOpensOneSegmentAndYieldsToWholePaths(t *testing.T) {
 	t.Parallel()
 	s := startSite(t)
-	report := s.migrate(1, "apisix", s.write(`
+	s.migrate(1, "apisix", s.write(`
 consumers: [{username: shop, plugins: {key-auth: {key: `+gatewayKeys["shop"]+`}}}]
 upstreams: [{id: site, nodes: {"site.internal:8080": 1}}, {id: orders, nodes: {"orders.internal:8080": 1}}]
 routes:
@@ -187,9 +187,9 @@ routes:
 		{"POST /jobs/7/8/finish", "", ""},
 		{"POST /tasks/7/answer", "", ""},
 		{"POST /tasks/register", everybody, "orders /tasks/register"},
+		{"POST /tasks/register/", "", ""},
 		{"POST /tasks/register/answer", "", ""},
 	}, gatewayKeys, s.inHeader("apikey"))
-	expectGaps(t, report, map[string][]string{"register": {"/tasks/register/ too, which the route answer has guarded"}})
 }
 
 func TestAProjectsOperationsComeFromTheDocumentBesideIt(t *testing.T) {
@@ -216,4 +216,23 @@ paths:
 		assert.Equal(t, "orders /menu", s.proxy.Send("GET", "/orders/v1/menu", nil).Body, command)
 		assert.Equal(t, 401, s.proxy.Send("GET", "/orders/v1/orders/7", nil).Status, "WSO2 exempts only by x-auth-type")
 	}
+}
+
+func TestAnImportedPublicPathLeavesItsTwinToTheWiderRoute(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	s.migrate(0, "apisix", s.write(`
+consumers: [{username: shop, plugins: {key-auth: {key: `+gatewayKeys["shop"]+`}}}]
+routes:
+  - {name: app, uri: /app/*, upstream: {nodes: {"orders.internal:8080": 1}}, plugins: {key-auth: {}}}
+  - {name: reports, uri: /app/reports, upstream: {nodes: {"orders.internal:8080": 1}}}
+  - {name: feed, uri: /feed, enable_websocket: true, upstream: {nodes: {"site.internal:8080": 1}}}`))
+
+	s.expectDoors([]door{
+		{"GET /app/reports", everybody, "orders /app/reports"},
+		{"GET /app/reports/", "shop", "orders /app/reports/"},
+		{"GET /app/reports/7", "shop", "orders /app/reports/7"},
+	}, map[string]string{"shop": gatewayKeys["shop"], "nobody": ""}, s.inHeader("apikey"))
+	s.proxy.Expect(200, "GET", "/feed", nil, "Upgrade", "websocket")
+	s.proxy.Expect(401, "GET", "/app/reports", nil, "Upgrade", "websocket")
 }

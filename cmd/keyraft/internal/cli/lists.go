@@ -322,7 +322,7 @@ func addEntries(list, added []any) ([]any, error) {
 	return list, nil
 }
 
-// keepConditions returns entry with the further conditions of old, if both are rules that map tokens to a client.
+// keepConditions returns entry with the further conditions of old, if both are rules that map tokens to a client, or operations.
 func keepConditions(old, entry any) any {
 	before, _ := old.(map[string]any)
 	after, _ := entry.(map[string]any)
@@ -330,6 +330,9 @@ func keepConditions(old, entry any) any {
 		named, _ := after["bound_claims"].(map[string]any)
 		maps.Copy(conditions, named)
 		return before
+	}
+	if before["without_slash"] == true {
+		after["without_slash"] = true
 	}
 	return entry
 }

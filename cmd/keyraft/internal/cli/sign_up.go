@@ -50,7 +50,7 @@ func (a *api) reviewSignUp(ctx context.Context, tenant string, members map[strin
 		a.io.warn(fmt.Sprintf("whoever signs up can call the open API %q", found.Name))
 	}
 	if len(open) == 0 {
-		a.io.warn("no API is open, so partners get only what you open to them")
+		a.io.warn("no API is open to partners, so they get only what you open to them")
 	}
 	return a.confirmSignUp()
 }

@@ -13,8 +13,8 @@ func TestOpeningSignUpListsTheOpenAPIsAndNeedsYes(t *testing.T) {
 	e.line(1, "tenant create acme sign_up=open").says("add --yes").wroteNothing()
 
 	e.line(0, "tenant create acme")
-	e.line(0, "api create weather --subscription open --tenant acme")
-	e.line(0, "api create payroll --tenant acme")
+	e.line(0, "api create weather --subscription open --partners --tenant acme")
+	e.line(0, "api create payroll --subscription open --tenant acme")
 	for _, mode := range []string{"approval", "open"} {
 		refused := e.line(1, "tenant set acme sign_up="+mode).says(`"weather"`, "add --yes").wroteNothing()
 		assert.NotContains(t, refused.text, "payroll")

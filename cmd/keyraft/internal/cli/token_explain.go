@@ -13,7 +13,7 @@ import (
 // newTokenExplainCommand builds "keyraft token explain", which shows why a token is accepted or rejected.
 func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
 	var body admin.ExplainRequest
-	var contextRemoved bool
+	var contextRemoved, isWebSocket bool
 	var audience []string
 	cmd := &cobra.Command{
 		Use:   "explain [TOKEN]",
@@ -38,6 +38,7 @@ the required scopes. TOKEN may also be an API key.`,
 
 			body.Token = token
 			body.ContextRemoved = optional(contextRemoved)
+			body.Websocket = optional(isWebSocket)
 			if len(audience) > 0 {
 				body.Audience = audience
 			}
@@ -54,6 +55,7 @@ the required scopes. TOKEN may also be an API key.`,
 	cmd.Flags().StringVar(&body.Address, "address", "", "IP address of the client, for an API key that is limited to networks")
 	cmd.Flags().StringSliceVar(&audience, "audience", nil, "the audience setting of the gateway")
 	cmd.Flags().BoolVar(&contextRemoved, "context-removed", false, "the URL omits the API's context, as at a gateway with context_removed")
+	cmd.Flags().BoolVar(&isWebSocket, "websocket", false, "the request is a WebSocket handshake")
 	return cmd
 }
 

@@ -23,6 +23,8 @@ const visibilities = ['all', 'roles', 'subscribers'] as const
 export const accessOf = (api: Partial<API> = {}) => ({
   subscription: api.subscription ?? 'approval',
   subscription_role: api.subscription_role ?? '',
+  open_to: api.open_to ?? [],
+  any_audience: api.any_audience ?? false,
   sandbox: api.sandbox ?? false,
   owner: api.owner ?? '',
   visibility: api.visibility ?? 'all',
@@ -36,12 +38,14 @@ type Access = ReturnType<typeof accessOf>
 
 /** isForAllPartners reports whether every partner finds the API. Only then can it be public. */
 const isForAllPartners = (v: Pick<Access, 'subscription' | 'visibility' | 'partners'>) =>
-  v.subscription === 'open' || (v.visibility === 'all' && v.partners)
+  v.partners && (v.subscription === 'open' || v.visibility === 'all')
 
 /** accessBody reverses accessOf. */
 export const accessBody = ({
   subscription,
   subscription_role,
+  open_to,
+  any_audience,
   sandbox,
   owner,
   visibility,
@@ -57,6 +61,8 @@ export const accessBody = ({
   default_plan: default_plan || undefined,
   subscription,
   subscription_role: (subscription === 'self_service' && subscription_role) || undefined,
+  open_to: subscription === 'open' && open_to.length > 0 ? open_to : undefined,
+  any_audience: (subscription === 'open' && open_to.length > 0 && any_audience) || undefined,
   sandbox,
   owner: owner || undefined,
   visibility: subscription === 'open' ? ('all' as const) : visibility,
@@ -115,10 +121,16 @@ export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string
                   />
                 </div>
               )}
-              {v.visibility !== 'subscribers' && (
-                <Switch label={t('catalogue.partners')} description={t('catalogue.partners_help')} {...form.flag('partners')} />
-              )}
             </>
+          )}
+          {v.subscription === 'open' && (
+            <ListPicker of="managers" label={t('subs.open_to')} description={t('subs.open_to_help')} {...form.pick('open_to')} />
+          )}
+          {v.subscription === 'open' && v.open_to.length > 0 && (
+            <Switch label={t('subs.any_audience')} description={t('subs.any_audience_help')} {...form.flag('any_audience')} />
+          )}
+          {(v.subscription === 'open' || v.visibility !== 'subscribers') && (
+            <Switch label={t('catalogue.partners')} description={t('catalogue.partners_help')} {...form.flag('partners')} />
           )}
           {isForAllPartners(v) && (
             <Switch label={t('catalogue.public_docs')} description={t('catalogue.public_docs_help')} {...form.flag('public_docs')} />

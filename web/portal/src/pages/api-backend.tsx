@@ -79,15 +79,19 @@ export const AddressFields = ({ backend, sandbox }: { backend: TextInputProps; s
   )
 }
 
-type Forwarding = Pick<components['schemas']['API'], 'keep_host' | 'backend_timeout'>
+type Forwarding = Pick<components['schemas']['API'], 'keep_host' | 'backend_timeout' | 'pass_identity' | 'pass_preflights'>
 
 /** forwardingOf returns the values of ForwardingFields, and forwardingBody their members of a request. */
 export const forwardingOf = (api: Forwarding = {}) => ({
   keep_host: api.keep_host ?? false,
+  pass_identity: api.pass_identity ?? false,
+  pass_preflights: api.pass_preflights ?? false,
   backend_timeout: String(api.backend_timeout ?? ''),
 })
 export const forwardingBody = (v: ReturnType<typeof forwardingOf>) => ({
   keep_host: v.keep_host || undefined,
+  pass_identity: v.pass_identity || undefined,
+  pass_preflights: v.pass_preflights || undefined,
   backend_timeout: v.backend_timeout ? numberOf(v.backend_timeout) : undefined,
 })
 
@@ -103,6 +107,8 @@ export const ForwardingFields = <T extends ReturnType<typeof forwardingOf>>({ fo
         {...form.pick('backend_timeout')}
       />
       <Switch label={t('apis.keep_host')} description={t('apis.keep_host_help')} {...form.flag('keep_host')} />
+      <Switch label={t('apis.pass_identity')} description={t('apis.pass_identity_help')} {...form.flag('pass_identity')} />
+      <Switch label={t('apis.pass_preflights')} description={t('apis.pass_preflights_help')} {...form.flag('pass_preflights')} />
     </>
   )
 }
@@ -131,6 +137,10 @@ const fieldLabels = {
   sandbox: 'subs.sandbox',
   succeeds: 'apis.succeeds',
   keep_host: 'apis.keep_host',
+  pass_identity: 'apis.pass_identity',
+  pass_preflights: 'apis.pass_preflights',
+  open_to: 'subs.open_to',
+  any_audience: 'subs.any_audience',
   version: 'cluster.version',
   claim_headers: 'apis.claim_headers',
   token_header: 'apis.token_header',

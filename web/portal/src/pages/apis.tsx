@@ -329,7 +329,9 @@ type Part = 'operations' | 'access' | 'settings'
 const partOf = (field: string): Part =>
   field.startsWith('operations')
     ? 'operations'
-    : /^(subscription|plans|default_plan|visib|partners|sandbox|owner|key_managers|audience|access_token_typ)/.test(field)
+    : /^(subscription|open_to|any_audience|plans|default_plan|visib|partners|sandbox|owner|key_managers|audience|access_token_typ)/.test(
+          field,
+        )
       ? 'access'
       : 'settings'
 
@@ -357,6 +359,8 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
       public: r.public ?? false,
       closed: r.closed ?? false,
       users_only: r.users_only ?? false,
+      websocket: r.websocket ?? false,
+      without_slash: r.without_slash ?? false,
       ...rateOf(r.rate_per_address),
     })),
     ...originsOf(now),
@@ -388,7 +392,17 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     setEdited(v.operations.length)
     form.set('operations', [
       ...v.operations,
-      { method: 'GET', path: v.operations.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false, ...rateOf() },
+      {
+        method: 'GET',
+        path: v.operations.length ? '' : '/*',
+        scopes: '',
+        public: false,
+        closed: false,
+        users_only: false,
+        websocket: false,
+        without_slash: false,
+        ...rateOf(),
+      },
     ])
   }
   const bodyOf = (v: typeof form.values) => ({
@@ -414,6 +428,8 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
       ...ruleOf(r),
       users_only: (r.users_only && !r.public && !r.closed) || undefined,
       rate_per_address: rateBody(r),
+      websocket: (r.public && r.websocket) || undefined,
+      without_slash: (r.path === '/' && r.without_slash) || undefined,
     })),
     ...originsOf(v),
     ...backendOf(v),
@@ -550,8 +566,22 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                       onChange={(e) => operation(i, { users_only: e.currentTarget.checked })}
                       pb={8}
                     />
+                    {r.path === '/' && (
+                      <Checkbox
+                        label={t('apis.without_slash')}
+                        checked={r.without_slash}
+                        onChange={(e) => operation(i, { without_slash: e.currentTarget.checked })}
+                        pb={8}
+                      />
+                    )}
                     {r.public && (
                       <>
+                        <Checkbox
+                          label={t('apis.websocket')}
+                          checked={r.websocket}
+                          onChange={(e) => operation(i, { websocket: e.currentTarget.checked })}
+                          pb={8}
+                        />
                         <TextInput
                           label={t('apis.rate')}
                           type="number"

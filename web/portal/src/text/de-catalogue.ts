@@ -25,7 +25,8 @@ export const catalogue = {
   'catalogue.visibility.subscribers': 'Nur ihre Abonnenten',
   'catalogue.visible_roles': 'Rollen, die sie sehen',
   'catalogue.partners': 'Für Partner freigegeben',
-  'catalogue.partners_help': 'Partner können die API dann finden und anfragen. Nur ein Administrator kann sie für sie freigeben.',
+  'catalogue.partners_help':
+    'Partner können die API dann finden und anfragen, eine offene auch aufrufen. Nur ein Administrator kann sie für sie freigeben.',
   'catalogue.markdown_help': 'Entwickler sehen dies im Katalog. Sie können Markdown verwenden, ohne HTML und Bilder.',
   'catalogue.contact_name': 'Ansprechperson oder Team',
   'catalogue.contact_email': 'E-Mail-Adresse des Kontakts',

@@ -87,8 +87,13 @@ export const subscriptions = {
   'subs.policy.open': 'Nicht nötig: offen für jeden Client',
   'subs.policy_help.approval': 'Entwickler fragen im Katalog an. Der Besitzer der API oder ein Administrator entscheidet.',
   'subs.policy_help.self_service': 'Entwickler abonnieren die API im Katalog und können sie sofort aufrufen.',
+  'subs.open_to': 'Auch offen für jeden Client von',
+  'subs.open_to_help':
+    'Key-Manager anderer Server. Sonst dürfen dort nur die Schlüssel Ihrer Anwendungen aufrufen, und wer ein Abonnement hat.',
+  'subs.any_audience': 'Auch ohne Audience',
+  'subs.any_audience_help': 'Dann gelten auch die Tokens, die diese Server für ihre anderen Anwendungen ausstellen.',
   'subs.policy_help.open':
-    'Jeder Client, der nicht gesperrt ist, darf die API aufrufen, auch ein selbst registrierter. Scopes gelten weiterhin.',
+    'Jeder nicht gesperrte Client und jede Anwendung dieses Mandanten darf die API aufrufen, auch ein selbst registrierter. Scopes gelten weiterhin.',
   'subs.short.approval': 'mit Genehmigung',
   'subs.short.self_service': 'Selbstbedienung',
   'subs.short.open': 'offen',

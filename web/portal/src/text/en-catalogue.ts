@@ -24,7 +24,8 @@ export const catalogue = {
   'catalogue.visibility.subscribers': 'Only its subscribers',
   'catalogue.visible_roles': 'Roles that see it',
   'catalogue.partners': 'Open to partners',
-  'catalogue.partners_help': 'Partners can then find the API and ask for it. Only an administrator can open it to them.',
+  'catalogue.partners_help':
+    'Partners can then find the API and ask for it, or call it if it is open. Only an administrator can open it to them.',
   'catalogue.markdown_help': 'Developers see this in the catalogue. You can use Markdown, without HTML and images.',
   'catalogue.contact_name': 'Contact person or team',
   'catalogue.contact_email': 'Contact’s mail address',

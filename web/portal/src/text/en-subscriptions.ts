@@ -86,7 +86,13 @@ export const subscriptions = {
   'subs.policy.open': 'Not needed: open to every client',
   'subs.policy_help.approval': 'Developers ask in the catalogue. The API’s owner or an administrator decides.',
   'subs.policy_help.self_service': 'Developers subscribe in the catalogue, and can call the API at once.',
-  'subs.policy_help.open': 'Every client that is not blocked may call the API, also one that has registered itself. Scopes still apply.',
+  'subs.policy_help.open':
+    'Every client and application of this tenant may call the API unless it is blocked, also a client that has registered itself. Scopes still apply.',
+  'subs.open_to': 'Also open to every client of',
+  'subs.open_to_help':
+    'Other servers’ key managers. Otherwise only the keys of your applications there may call, and whoever is subscribed.',
+  'subs.any_audience': 'Even without an audience',
+  'subs.any_audience_help': 'The tokens that these servers issue for their other applications then pass too.',
   'subs.short.approval': 'by approval',
   'subs.short.self_service': 'self-service',
   'subs.short.open': 'open',

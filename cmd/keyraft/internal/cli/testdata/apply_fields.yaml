@@ -16,6 +16,7 @@ needs:
     spec:
       jwks: &keys {keys: [{kty: EC, crv: P-256, use: enc, x: axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY, y: T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU}]}
   - {kind: UserStore, name: other, spec: {type: ldap, urls: ["ldaps://other.example"], user_base: dc=other}}
+  - {kind: KeyManager, name: outside, spec: {type: oidc, issuer: "https://outside.example", endpoints: {jwks: "https://outside.example/k"}}}
   - {kind: KerberosRealm, name: OTHER.EXAMPLE}
   - {kind: TrustedIssuer, name: "https://other.example/x", spec: {jwks_uri: "https://other.example/keys"}}
 
@@ -161,6 +162,8 @@ kinds:
       owner: {owner: user-other}
       operations: {operations: [{method: GET, path: /*, public: true, rate_per_address: {limit: 5, per: minute}}]}
       key_managers: {key_managers: [resident]}
+      open_to: {subscription: open, open_to: [outside], audience: named}
+      any_audience: {subscription: open, open_to: [outside], any_audience: true, audience: null}
       subscription_role: {subscription: self_service, subscription_role: other}
       sunset_at: {deprecated: true, sunset_at: 4102444800}
       visible_roles: {visibility: roles, visible_roles: [other]}

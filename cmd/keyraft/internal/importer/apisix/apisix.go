@@ -214,6 +214,7 @@ func (f *file) convertRoute(m, service importer.Members) {
 	r := routes.Route{
 		Name: cmp.Or(m.Text("name"), service.Text("name"), "route-"+id), Service: service.Text("name"),
 		Methods: f.Texts(m, "methods"), Hosts: f.listOf(m, "host"),
+		NamesWebSockets: f.Bool(m, "enable_websocket", f.Bool(service, "enable_websocket", false)),
 	}
 	switch m.Text("status") {
 	case "", "1":

@@ -41,12 +41,16 @@ type rule struct {
 	callers      map[*Consumer]bool
 	scope        string
 	rate         importer.Window // for each address, if it is public; zero is none
+
+	takesWebSockets bool // if it is public
+	withoutSlash    bool // it is for the context alone, and a wider route guards that with a final slash
 }
 
 func (r rule) isClosed() bool { return !r.isPublic && len(r.callers) == 0 }
 
 func (r rule) admitsSame(other rule) bool {
-	return r.isPublic == other.isPublic && r.rate == other.rate && maps.Equal(r.callers, other.callers)
+	return r.isPublic == other.isPublic && r.rate == other.rate && r.takesWebSockets == other.takesWebSockets &&
+		maps.Equal(r.callers, other.callers)
 }
 
 func (a *api) admitsAnybody() bool {
@@ -173,7 +177,7 @@ func (a *api) addRules(group []rule) {
 
 	for i, r := range group {
 		forPreflights := r.method == http.MethodOptions && !r.isPublic && guardsPreflights
-		if i == 0 || !r.admitsSame(group[0]) || forPreflights && anyOpen {
+		if i == 0 || !r.admitsSame(group[0]) || r.withoutSlash != group[0].withoutSlash || forPreflights && anyOpen {
 			a.rules = append(a.rules, r)
 		}
 	}
@@ -282,22 +286,17 @@ func (a *api) findRule(c contest) rule {
 	if out.isPublic {
 		out.rate, out.isPublic = a.chooseRate(c.contenders)
 	}
-	if c.operation == "/" {
-		a.noteFinalSlash(c)
-	}
+	out.takesWebSockets = out.isPublic && !slices.ContainsFunc(c.contenders, func(r *Route) bool { return !r.NamesWebSockets })
+	out.withoutSlash = c.operation == "/" && a.guardsFinalSlash(c)
 	return out
 }
 
-// noteFinalSlash reports a wider route that has guarded the context with a final slash. An API cannot tell that from the context alone.
-func (a *api) noteFinalSlash(c contest) {
+// guardsFinalSlash reports whether a route outside the contest for the context guards the context with a final slash.
+func (a *api) guardsFinalSlash(c contest) bool {
 	matching := keep(a.routes, func(r *Route) bool { return r.matchesMethod(c.method) && r.matchesPath(a.context+"/") })
-	for _, r := range keepUnbeaten(matching, (*Route).displaces) {
-		if r.IsPublic && r.Closed == "" || slices.Contains(c.contenders, r) {
-			continue
-		}
-		a.NoteGap(fmt.Sprintf("whoever may call %[1]s may call %[1]s/ too, which the route %[2]s has guarded", a.context, r.Name),
-			"make sure that the backend serves nothing else there")
-	}
+	return slices.ContainsFunc(keepUnbeaten(matching, (*Route).displaces), func(r *Route) bool {
+		return (!r.IsPublic || r.Closed != "") && !slices.Contains(c.contenders, r)
+	})
 }
 
 // accept reports whether the API can pass on what one of the routes does, and notes why not.

@@ -135,6 +135,7 @@ type Route struct {
 	CORS      CORS
 
 	PassesPreflights bool // they need no key
+	NamesWebSockets  bool // the file says that it takes them
 
 	AddressLimits []importer.Window // of a public route, for each address
 

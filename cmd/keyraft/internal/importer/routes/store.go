@@ -159,6 +159,7 @@ func (a *api) listOperations(all []*Route) (operations []match.Operation) {
 	for _, r := range a.rules {
 		operations = append(operations, match.Operation{
 			Method: r.method, Path: r.path, Scopes: strings.Fields(r.scope), Public: r.isPublic, Closed: r.isClosed(),
+			WithoutSlash: r.withoutSlash,
 		})
 	}
 	if len(operations) == 0 { // an API without operations allows every path
@@ -186,6 +187,12 @@ func (a *api) describe(all []*Route) {
 		}
 		if r.Public && a.rules[i].rate.Calls > 0 { // the operations begin with the rules
 			operation["rate_per_address"] = a.rules[i].rate.AsLimit()
+		}
+		if r.Public && a.rules[i].takesWebSockets {
+			operation["websocket"] = true
+		}
+		if r.WithoutSlash {
+			operation["without_slash"] = true
 		}
 		operations = append(operations, operation)
 	}

@@ -1,0 +1,147 @@
+package adminapi
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/apis/apiimport"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
+)
+
+// openSettings holds the members of an open API that say which other servers' clients may call it without a subscription (ADR 25).
+type openSettings struct {
+	OpenTo      []string `json:"open_to,omitempty"`
+	AnyAudience bool     `json:"any_audience,omitempty"` // not stored, since it follows from OpenTo and the audience
+
+	openTo *state.OpenTo // OpenTo, resolved during validation
+	// impliesPartners means that the member partners is true only because the API is state.API.IsOpenUnnamed.
+	impliesPartners bool
+}
+
+// keepsFormerDefaults reports whether a node of format 1 may still be in the cluster. Until that is over, an API neither shows nor gets
+// the members of feature level 2 by default, so that every node reads and writes it alike.
+func keepsFormerDefaults(v *state.View) bool { return v.Counters().Level < 2 }
+
+// showOpenTo fills in openSettings. An API that names nobody shows those whom it admits, as if it had named them.
+func (b *apiBody) showOpenTo(v *state.View, s *state.API) {
+	b.openTo = s.GetOpenTo()
+	if b.hasFormerDefaults {
+		return
+	}
+
+	b.OpenTo = listOpenTo(v, s)
+	b.AnyAudience = len(b.OpenTo) > 0 && len(s.GetAudience()) == 0
+	b.impliesPartners = s.IsOpenUnnamed() && !s.GetPartners()
+	b.Partners = s.IsOpenToPartners()
+}
+
+// listOpenTo returns the names of the key managers whose every client may call an API.
+func listOpenTo(v *state.View, s *state.API) (names []string) {
+	for _, ref := range s.GetOpenTo().GetKeyManagers() {
+		if v.HasKeyManager(s.GetTenant(), ref) {
+			names = append(names, ref.GetName())
+		}
+	}
+	if !s.IsOpenUnnamed() {
+		return names
+	}
+
+	for _, m := range v.KeyManagers(s.GetTenant()) {
+		if s.IsOpenToClientsOf(m) {
+			names = append(names, m.GetName())
+		}
+	}
+	return names
+}
+
+// dropImpliedPartners keeps an API that stops being open from being opened to partners by a value that nobody has chosen.
+func (b *apiBody) dropImpliedPartners(subscription string) {
+	if b.impliesPartners && subscription != state.Open {
+		b.Partners = false
+	}
+}
+
+// checkOpenTo validates openSettings, after the key managers. old is the caller's version of the stored API, or nil.
+func (r *request) checkOpenTo(old *state.API, in *apiBody) error {
+	before := listOpenTo(r.view, old)
+	in.openTo = nil
+	in.impliesPartners = false
+	if in.Subscription != state.Open { // closing an API takes no second change
+		if len(in.OpenTo) > 0 && !slices.Equal(in.OpenTo, before) && in.Succeeds == "" {
+			return invalidField("open_to", "this counts only at an open API; set subscription to open, or subscribe these clients")
+		}
+		return nil
+	}
+
+	named, err := r.resolveOpenTo(in, before)
+	if err != nil {
+		return err
+	}
+	if len(named) > 0 && len(in.Audience) == 0 && !in.AnyAudience {
+		return invalidField("open_to", "the tokens that these servers issue for their other applications would pass here too; "+
+			"give the API an audience, or set any_audience")
+	}
+
+	// A write that says what a record without OpenTo means leaves it so. It then makes no draft, and older gateways go on serving it.
+	unnamed := &state.API{Tenant: r.tenant, Subscription: state.Open, EveryKeyManager: in.KeyManagers == nil, KeyManagers: in.refs}
+	meansSame := slices.Equal(slices.Sorted(slices.Values(in.OpenTo)), slices.Sorted(slices.Values(listOpenTo(r.view, unnamed))))
+	switch {
+	case in.hasFormerDefaults && (in.OpenTo == nil || meansSame):
+	case old.IsOpenUnnamed() && meansSame && in.Partners:
+		in.impliesPartners = !old.GetPartners()
+	case old.GetOpenTo() != nil && slices.Equal(in.OpenTo, before): // a deleted key manager counts again if it comes back
+		in.openTo = old.GetOpenTo()
+	default:
+		in.openTo = &state.OpenTo{KeyManagers: named}
+	}
+	return nil
+}
+
+// resolveOpenTo returns the key managers of in.OpenTo. It takes those out of the list that it had before, and that the API gives up.
+func (r *request) resolveOpenTo(in *apiBody, before []string) (named []*state.KeyManagerRef, err error) {
+	isAccepted := func(name string) bool { return in.KeyManagers == nil || slices.Contains(in.KeyManagers, name) }
+	isGivenUp := func(name string) bool { return !isAccepted(name) && slices.Contains(before, name) }
+	in.OpenTo = slices.DeleteFunc(slices.Clone(in.OpenTo), isGivenUp)
+
+	for i, name := range in.OpenTo {
+		m := r.view.KeyManager(r.tenant, name)
+		switch {
+		case m.GetId() == 0:
+			return nil, invalidField("open_to", "%q is no other server's key manager; there are: %s", access.SanitizeName(name), r.keyManagerNames())
+		case !isAccepted(name):
+			return nil, invalidField("open_to", "the API does not accept the tokens of %s; add it to key_managers", name)
+		case slices.Contains(in.OpenTo[:i], name):
+			return nil, invalidField("open_to", "%s appears twice", name)
+		}
+		named = append(named, &state.KeyManagerRef{Name: name, Id: m.GetId()})
+	}
+	return named, nil
+}
+
+// showPermission returns the member for a stored restriction whose absence is the former default. It is nil unless it is true.
+func (b *apiBody) showPermission(isRestricted bool) *bool {
+	if isRestricted || b.hasFormerDefaults {
+		return nil
+	}
+	return new(true)
+}
+
+// storeRestriction reverses showPermission.
+func (b *apiBody) storeRestriction(permission *bool) bool {
+	if permission == nil {
+		return !b.hasFormerDefaults
+	}
+	return !*permission
+}
+
+// chooseOpenTo applies the open_to of an import's request, if it has one, and returns the change.
+func (x *apiImport) chooseOpenTo(body *apiBody) []apiimport.Change {
+	if x.in.OpenTo == nil {
+		return nil
+	}
+
+	before := strings.Join(body.OpenTo, ", ")
+	body.OpenTo = slices.Clone(x.in.OpenTo)
+	return appendChange(nil, "setting", "open_to", before, strings.Join(body.OpenTo, ", "))
+}
