@@ -158,6 +158,7 @@ nav:
           - operate/runbooks/KeyraftCertificateExpires.md
           - operate/runbooks/KeyraftClockJump.md
           - operate/runbooks/KeyraftClockWrong.md
+          - operate/runbooks/KeyraftUnreadableRow.md
           - operate/runbooks/KeyraftDamageRepaired.md
           - operate/runbooks/KeyraftDataSetAside.md
           - operate/runbooks/KeyraftDiskFull.md

@@ -142,8 +142,8 @@ func (b *backups) awaitEpoch(ctx context.Context, epoch uint64) error {
 			return nil
 		}
 		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		case <-ctx.Done(): // the leader has restored it
+			return command.ErrOutcomeUnknown
 		case <-moved:
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/limit/tick"
 	"github.com/keyraft/keyraft/storage"
@@ -95,6 +96,8 @@ func (e *env) haltForStore(err error) {
 	var entry *fsm.EntryError
 	if storage.IsDamaged(err) || logstore.IsDamaged(err) {
 		err = fmt.Errorf("%w; a file is damaged: run 'keyraft operator repair %s' before the start", err, e.cfg.DataDir)
+	} else if errors.As(err, new(*state.RowError)) {
+		err = fmt.Errorf("%w; see docs/operate/runbooks/KeyraftUnreadableRow.md", err)
 	} else if errors.As(err, &entry) && !errors.Is(err, command.ErrNewer) && !fsm.IsEarlierFormat(err) {
 		err = fmt.Errorf("%w; if every node stops at this entry, save the data with 'keyraft operator snapshot rescue --before %d'",
 			err, entry.Index)

@@ -69,6 +69,9 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 	}
 
 	results, err := w.commitWithRetry(ctx, tenantOf(c), callerOf(c), 1, envelope)
+	if errors.Is(err, command.ErrOutcomeUnknown) || len(results) > 0 && results[0].Reject == command.Accepted {
+		command.NoteCommit(ctx, c)
+	}
 	if errors.Is(err, errNotApplied) && isAnsweredByResult(c, results[0].Reject) {
 		return results[0], nil
 	}

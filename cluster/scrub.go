@@ -309,6 +309,8 @@ func (sc *scrubber) scrubReadings() []reading {
 	return []reading{
 		counterReading("keyraft_scrub_passes_total", "Times that this node has verified all its stored data.", sc.passes.Load()),
 		counterReading("keyraft_scrub_repairs_total", "Damaged or deleted files that this node has replaced while it ran.", sc.repairs.Load()),
+		counterReading("keyraft_unreadable_rows_total", "Reads that have met a row which does not decode, or has an unknown field.",
+			sc.fsm.View().UnreadableRows()),
 		counterReading("keyraft_scrub_comparisons_total", "Times that a majority of the voters has confirmed the checksum of this node's whole state.", sc.digests.confirmed.Load()),
 	}
 }

@@ -63,7 +63,7 @@ func withUnreadableAPI(t *testing.T, test func(*testing.T, unreadableAPI)) {
 			defer b.Close()
 			b.Set(storage.Key(tableOf(&state.API{}).Number, "default", "orders"), []byte{0xff})
 			require.NoError(t, b.Commit())
-		}, "the store is damaged"})
+		}, "can't be read"})
 	})
 }
 

@@ -2,12 +2,15 @@ package httpapi_test
 
 import (
 	"errors"
+	"io"
 	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/teststate"
@@ -59,6 +62,39 @@ func TestAFailedReadEndsIn503WhateverTheHandlerMakesOfIt(t *testing.T) {
 			defer client.CloseIdleConnections()
 
 			assert.Equal(t, "503 Service Unavailable", fetch(t, client, "http://"+s.addr+"/user"))
+		})
+	}
+}
+
+func TestAfterACommitNoAnswerSaysThatNothingHasChanged(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		committed command.Command
+		want      string
+	}{
+		"a change":             {&command.PutRole{}, "outcome_unknown"},
+		"only its preparation": {&command.ReserveKey{}, "temporarily_unavailable"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			v := teststate.Closed(t)
+			s := start(t, httpapi.Config{
+				LocalView: func() *state.View { return v },
+				Routes: []httpapi.Route{{Method: "GET", Path: "/user", Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+					command.NoteCommit(httpapi.Context(c), test.committed)
+					_, err := v.User("default", "alice")
+					return err
+				}}},
+			})
+			client := &http.Client{Timeout: testwait.Patience}
+			defer client.CloseIdleConnections()
+
+			response, err := client.Get("http://" + s.addr + "/user")
+			require.NoError(t, err)
+			body, err := io.ReadAll(response.Body)
+			require.NoError(t, errors.Join(err, response.Body.Close()))
+			assert.Equal(t, http.StatusServiceUnavailable, response.StatusCode)
+			assert.Contains(t, string(body), test.want)
 		})
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
@@ -76,6 +77,14 @@ func PathParam(c *fasthttp.RequestCtx, name string) string {
 func TenantHost(ctx context.Context) *state.TenantHost {
 	p, _ := ctx.Value(tenantHostKey{}).(*state.TenantHost)
 	return p
+}
+
+// WatchOf returns the watch for the reads of the request that ctx belongs to. Without a request, it watches nothing.
+func WatchOf(ctx context.Context) state.Watch {
+	if x, ok := ctx.Value(requestKey{}).(*requestContext); ok {
+		return x.reads
+	}
+	return state.Watch{}
 }
 
 type tenantHostKey struct{}
@@ -282,6 +291,8 @@ type requestContext struct {
 	tenantHost *state.TenantHost
 	outage     *outage.Request
 	notes      refusals.Notes
+	reads      state.Watch
+	hasWritten atomic.Bool // see command.NoteCommit
 
 	mu           sync.Mutex
 	httpRequest  *fasthttp.RequestCtx // nil once the handler has returned
@@ -332,6 +343,9 @@ func (x *requestContext) Value(key any) any {
 	if _, ok := key.(requestKey); ok {
 		return x
 	}
+	if _, ok := key.(command.CommitKey); ok {
+		return &x.hasWritten
+	}
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -378,5 +392,7 @@ func (x *requestContext) endRequest() (reusable bool) {
 	x.base = nil
 	x.tenantHost = nil
 	x.outage = nil
+	x.reads = state.Watch{}
+	x.hasWritten.Store(false)
 	return true
 }

@@ -146,11 +146,17 @@ func (s *Server) handleError(c *fasthttp.RequestCtx, r *request, err error) {
 		s.writeUnavailable(c, r, oauth.TemporarilyUnavailable.With("the request could not be completed in time; try again"))
 	case errors.As(err, &view), errors.Is(err, state.ErrClosed):
 		s.writeUnavailable(c, r, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; try again or use another node"))
+	case r.deadline.reads.Err() != nil && r.deadline.hasWritten.Load():
+		s.log.Error("internal error", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(), "error", err)
+		s.writeUnavailable(c, r, errAfterCommit)
 	default:
 		s.log.Error("internal error", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(), "error", err)
 		s.writeInternal(c, r)
 	}
 }
+
+// errAfterCommit stands in for temporarily_unavailable once a request has written, since that code promises that nothing has changed.
+var errAfterCommit = oauth.OutcomeUnknown.With("the request has failed after a change was made; check the current state before you repeat it")
 
 // writeUnavailable sends e in place of an error that is not fit for the caller.
 func (s *Server) writeUnavailable(c *fasthttp.RequestCtx, r *request, e *oauth.Error) {
@@ -176,6 +182,9 @@ func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *request, p *problem) {
 
 // writeProtocolError writes e in the route's error format: OAuth JSON, HTML or a problem document.
 func (s *Server) writeProtocolError(c *fasthttp.RequestCtx, r *request, e *oauth.Error) {
+	if e.Code() == oauth.TemporarilyUnavailable && r.deadline.hasWritten.Load() {
+		e = errAfterCommit.WithRetryAfter(1)
+	}
 	unavailable := e.Status() == fasthttp.StatusServiceUnavailable || e.Status() == fasthttp.StatusTooManyRequests
 	if route := r.match.route; unavailable && route != nil && route.Unavailable != nil {
 		e = cmp.Or(route.Unavailable(c), e)

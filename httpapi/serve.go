@@ -167,6 +167,9 @@ func (r *request) mayOmitHost(h *fasthttp.RequestHeader) bool {
 // callHandler calls the route's handler with a view of the state. If the route reads local state, that state
 // must still be recent when the handler returns. Otherwise the response is discarded.
 func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) error {
+	if s.cfg.LocalView != nil && route.Class != Ops {
+		r.deadline.reads = s.cfg.LocalView().NewWatch()
+	}
 	r.deadline.outage = s.cfg.Outage.Begin(route.Outage, func(v *state.View) string { return route.outageTenant(c, v) })
 	var view *state.View
 	local := false
@@ -214,6 +217,9 @@ func (s *Server) serveRoute(c *fasthttp.RequestCtx, r *request, route *Route, vi
 	err := route.Serve(c, view)
 	if errRead := before.ReadErr(); errRead != nil && !r.keepsResponse {
 		return &viewError{errRead}
+	}
+	if errRow := r.deadline.reads.Err(); errRow != nil {
+		return errRow
 	}
 	return err
 }

@@ -180,7 +180,9 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 // Propose checks that the caller in ctx may issue c, adds the audit record, and replicates the command.
 // The services write through it, so that none can skip a step.
 func (s *Services) Propose(ctx context.Context, c command.Command) (command.Result, error) {
-	if err := authz.Check(ctx, s.node.LocalView, c); err != nil {
+	reads := httpapi.WatchOf(ctx)
+	view := func() *state.View { return s.node.LocalView().WatchedBy(reads) }
+	if err := cmp.Or(authz.Check(ctx, view, c), reads.Err()); err != nil { // c may rest on a row that was taken for missing
 		return command.Result{}, err
 	}
 
@@ -190,8 +192,8 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 		return s.Events.ProposeSession(ctx, s.node.LocalView(), login, s.Outage.Propose)
 	}
 
-	audited, err := audit.WrapCommand(ctx, s.node.LocalView, c)
-	if err != nil {
+	audited, err := audit.WrapCommand(ctx, view, c)
+	if err := cmp.Or(err, reads.Err()); err != nil {
 		return command.Result{}, err
 	}
 	if a, ok := audited.(*command.Audited); ok {
@@ -244,7 +246,7 @@ func (s *Services) explainRejection(ctx context.Context, c command.Command, reas
 // request in ctx was sent to a tenant's custom host name, the view records that name.
 func (s *Services) View(ctx context.Context, f state.Freshness) (*state.View, error) {
 	v, err := s.Outage.View(ctx, f)
-	return v.ForHost(httpapi.TenantHost(ctx)), err
+	return v.ForHost(httpapi.TenantHost(ctx)).WatchedBy(httpapi.WatchOf(ctx)), err
 }
 
 // LocalView returns a read-only view of this node's copy of the state, which may lag behind the leader.

@@ -233,6 +233,14 @@ groups:
           description: "The node's data was damaged or differed from the cluster's. Check whether the cluster has lost writes."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDataSetAside.md
 
+      - alert: KeyraftUnreadableRow
+        expr: keyraft_unreadable_rows_total > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Keyraft node {{ $labels.instance }} has a row that it cannot read"
+          description: "Every request that needs this row fails at this node."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftUnreadableRow.md
+
       - alert: KeyraftDamageRepaired
         expr: increase(keyraft_scrub_repairs_total[6h]) > 0
         labels: {severity: warning}

@@ -287,6 +287,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="KeyraftDiskReserve", severity="critical"}', value: 1}
 
+  - name: an unreadable row triggers an alert, also if it was met before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'keyraft_unreadable_rows_total{job="keyraft", instance="n1"}', values: '1x10'}
+      - {series: 'keyraft_unreadable_rows_total{job="keyraft", instance="n2"}', values: '0x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="KeyraftUnreadableRow", instance="n1"}', value: 1}
+
   - name: a repaired file triggers an alert
     interval: 1m
     input_series:

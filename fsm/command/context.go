@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"sync/atomic"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -68,6 +69,17 @@ func KeyFrom(ctx context.Context) (Idempotency, bool) {
 
 // HasKey reports whether ctx carries an idempotency key, so that the request may be a retry.
 func HasKey(ctx context.Context) bool { return ctx.Value(contextKey{}) != nil }
+
+// CommitKey is the key under which a request's context has an *atomic.Bool that says whether the request may have changed anything.
+type CommitKey struct{}
+
+// NoteCommit tells the request of ctx, if there is one, that c was accepted or may have been. It leaves out the commands that only
+// prepare a change.
+func NoteCommit(ctx context.Context, c Command) {
+	if hasWritten, ok := ctx.Value(CommitKey{}).(*atomic.Bool); ok && c.Kind() != KindReserveKey && c.Kind() != KindAppendAudit {
+		hasWritten.Store(true)
+	}
+}
 
 type loginKey struct{}
 

@@ -23,7 +23,7 @@ func (v *View) failRead(err error) error {
 	if v.inBatch {
 		Abort(err)
 	}
-	return err
+	return v.db.watch.note(err)
 }
 
 func abortOn(err error) {

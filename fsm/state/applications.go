@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
@@ -187,7 +185,7 @@ func applicationKeys(scan scanner, tenant, application string) ([]*ApplicationKe
 	var out []*ApplicationKey
 	err := scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
 		k := &ApplicationKey{}
-		if err := proto.Unmarshal(value, k); err != nil {
+		if err := decode(tableApplicationKeys, value, k); err != nil {
 			return err
 		}
 		out = append(out, k)

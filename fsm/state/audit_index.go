@@ -94,7 +94,7 @@ func eachAuditRow(scan scanner, tenant string, from, to uint64, fn func(seq uint
 		seq := binary.BigEndian.Uint64(key[len(key)-8:])
 		line, _ := cutField(value, lineField)
 		if line == nil {
-			return fmt.Errorf("row %d of the audit log cannot be decoded: the store is damaged", seq)
+			return &RowError{Table: tableAudit, cause: fmt.Errorf("row %d has no text", seq)}
 		}
 		if !fn(seq, line) {
 			return storage.ErrStop
@@ -105,12 +105,12 @@ func eachAuditRow(scan scanner, tenant string, from, to uint64, fn func(seq uint
 
 // AuditLogs reads the logs, their index and their feed as they were at one moment. Its callbacks return false to
 // stop, and must not keep the bytes that they get.
-type AuditLogs struct{ rows *storage.Snapshot }
+type AuditLogs struct{ rows watchedSnapshot }
 
 // OpenAuditLogs returns a reader that is at least as new as v. The caller must close it.
 func (v *View) OpenAuditLogs() (*AuditLogs, error) {
 	rows, err := v.db.Snapshot()
-	return &AuditLogs{rows}, err
+	return &AuditLogs{watchedSnapshot{rows, v.db.watch}}, err
 }
 
 // Close releases the reader.
@@ -125,7 +125,8 @@ func (l *AuditLogs) Head(tenant string) (*AuditHead, error) {
 	if err != nil {
 		return nil, err
 	}
-	return decodeRow[AuditHead](tableAuditHeads, value)
+	head, err := decodeRow[AuditHead](tableAuditHeads, value)
+	return head, l.rows.watch.note(err)
 }
 
 // EachRow calls fn for the rows of a tenant with from <= seq <= to, in order.

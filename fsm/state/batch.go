@@ -380,9 +380,7 @@ func (b *Batch) read(key []byte, into proto.Message) bool {
 		return false
 	}
 
-	if err := proto.Unmarshal(raw, into); err != nil {
-		Abort(fmt.Errorf("row of table %#x: %w: the store is damaged", key[0], err))
-	}
+	abortOn(decode(key[0], raw, into))
 	return true
 }
 

@@ -14,7 +14,7 @@ import (
 // CheckMemory reloads the in-memory tables from the store and returns an error for the first difference from
 // this view. It is slow and meant for tests and debugging. It must not run concurrently with Apply.
 func (v *View) CheckMemory() error {
-	fresh, err := Load(v.db)
+	fresh, err := Load(v.db.DB)
 	if err != nil {
 		return err
 	}

@@ -1,10 +1,6 @@
 package state
 
 import (
-	"fmt"
-
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 )
 
@@ -27,23 +23,35 @@ type decodedClient struct {
 	client Client
 }
 
-// getOrDecode returns the decoded client for an encoded row, from the cache if possible.
-func (c *clientCache) getOrDecode(row string) *Client {
+// getOrDecode returns the decoded client for an encoded row, from the cache if possible, or else a *RowError.
+func (c *clientCache) getOrDecode(row string) (*Client, error) {
 	if d, ok := c.clients.Load(rowKey(row)); ok && d.row == row { // usually the same pointer, so no bytes are compared
-		return &d.client
+		return &d.client, nil
 	}
 	d := &decodedClient{row: row}
-	decodeInto(&d.client, row)
+	if err := decodeInto(&d.client, row); err != nil {
+		return nil, err
+	}
 	c.clients.Store(rowKey(row), d)
-	return &d.client
+	return &d.client, nil
 }
 
 // readDecoy takes as long as getOrDecode for a cached client.
 func (c *clientCache) readDecoy() { c.clients.LoadOrStore("the key of no row", nil) }
 
+// decodeClient is decodeInto for a batch, which it aborts.
 func decodeClient(row string) *Client {
 	c := &Client{}
-	decodeInto(c, row)
+	abortOn(decodeInto(c, row))
+	return c
+}
+
+// listedClient decodes a row for a list, which has no room for an error. A request that reads an unknown field fails by its Watch.
+func (v *View) listedClient(row string) *Client {
+	c := &Client{}
+	if err := decodeInto(c, row); err != nil {
+		_ = v.failRead(err)
+	}
 	return c
 }
 
@@ -53,10 +61,7 @@ type ClientName struct{ ID, Name string }
 // unpackedExtra is about how many bytes the common fields of a client add to its row.
 const unpackedExtra = 96
 
-// decodeInto decodes a client row into c. It panics on error, because rows are validated when they are
-// loaded.
-func decodeInto(c *Client, row string) {
-	if err := proto.Unmarshal(unpackClient(make([]byte, 0, len(row)+unpackedExtra), row), c); err != nil {
-		panic(fmt.Sprintf("the row of a client can't be decoded, though it could before: %v", err))
-	}
+// decodeInto decodes a client row into c. Rows are validated when they are loaded, so it fails only for an unknown field.
+func decodeInto(c *Client, row string) error {
+	return decode(tableClients, unpackClient(make([]byte, 0, len(row)+unpackedExtra), row), c)
 }

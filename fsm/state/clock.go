@@ -1,10 +1,6 @@
 package state
 
 import (
-	"fmt"
-
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -19,8 +15,8 @@ func (b *Batch) SetClockBack(ms int64) {
 	var ahead []*User
 	abortOn(b.w.Scan([]byte{tableUsers}, storage.PrefixEnd([]byte{tableUsers}), func(_, value []byte) error {
 		u := &User{}
-		if err := proto.Unmarshal(value, u); err != nil {
-			return fmt.Errorf("user row: %w", err)
+		if err := decode(tableUsers, value, u); err != nil {
+			return err
 		}
 		if u.GetSessionsAfter() > ms {
 			ahead = append(ahead, u)

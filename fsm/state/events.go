@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -38,7 +36,7 @@ type Log struct {
 	Epoch, Head uint64
 	Floor       uint64 // see Counters.Floor
 	Clock       int64  // cluster time of the snapshot, in milliseconds
-	rows        *storage.Snapshot
+	rows        watchedSnapshot
 }
 
 // OpenLog returns a snapshot of the current event log, which may be newer than this view. The caller must
@@ -48,7 +46,7 @@ func (v *View) OpenLog() (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{rows: now}
+	l := &Log{rows: watchedSnapshot{now, v.db.watch}}
 
 	raw, err := now.Get(keyCounters)
 	if errors.Is(err, storage.ErrNotFound) {
@@ -85,8 +83,8 @@ func (l *Log) Close() { _ = l.rows.Close() }
 func eachEvent(fn func(*Event) bool) func(key, value []byte) error {
 	return func(_, value []byte) error {
 		e := &Event{}
-		if err := proto.Unmarshal(value, e); err != nil {
-			return fmt.Errorf("event row: %w", err)
+		if err := decode(tableEvents, value, e); err != nil {
+			return err
 		}
 		if !fn(e) {
 			return storage.ErrStop
@@ -109,8 +107,8 @@ func (v *View) FirstSeq(seq uint64) (uint64, error) {
 	}
 
 	var e Event
-	if err := proto.Unmarshal(raw, &e); err != nil {
-		return 0, fmt.Errorf("event %d: %w", seq, err)
+	if err := decode(tableEvents, raw, &e); err != nil {
+		return 0, v.failRead(err)
 	}
 	return cmp.Or(e.GetFirstSeq(), seq), nil
 }

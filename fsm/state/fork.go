@@ -20,7 +20,7 @@ func (v *View) Fork() (*View, *storage.Snapshot, error) {
 		return nil, nil, err
 	}
 	forked := *v
-	forked.db = snapshot.Fork()
+	forked.db.DB = snapshot.Fork()
 	forked.decoded = newClientCache()
 	forked.decoded.clients.Max = maxForkedClients
 	return &forked, snapshot, nil
@@ -29,7 +29,7 @@ func (v *View) Fork() (*View, *storage.Snapshot, error) {
 // Original returns the state from which a fork began. v must be the result of Fork, and snapshot its snapshot.
 func (v *View) Original(snapshot *storage.Snapshot) *View {
 	original := *v
-	original.db = snapshot.Fork()
+	original.db.DB = snapshot.Fork()
 	return &original
 }
 

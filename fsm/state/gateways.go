@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
@@ -91,8 +90,8 @@ func (b *Batch) GatewayInstances() []*GatewayInstance { return must(scanInstance
 func scanInstances(scan scanner) (all []*GatewayInstance, err error) {
 	err = scan([]byte{tableGatewayInstances}, []byte{tableGatewayInstances + 1}, func(_, value []byte) error {
 		instance := &GatewayInstance{}
-		if err := proto.Unmarshal(value, instance); err != nil {
-			return fmt.Errorf("row of a gateway instance: %w: the store is damaged", err)
+		if err := decode(tableGatewayInstances, value, instance); err != nil {
+			return err
 		}
 		all = append(all, instance)
 		return nil

@@ -2,7 +2,6 @@ package state
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -32,8 +31,8 @@ func rowAt[T proto.Message](v *View, into T, table byte, parts ...string) (T, er
 		return none, err
 	}
 
-	if err := proto.Unmarshal(raw, into); err != nil {
-		return none, v.failRead(fmt.Errorf("row of table %#x: %w: the store is damaged", table, err))
+	if err := decode(table, raw, into); err != nil {
+		return none, v.failRead(err)
 	}
 	return into, nil
 }

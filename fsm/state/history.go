@@ -2,10 +2,8 @@ package state
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/minio/highwayhash"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -31,7 +29,10 @@ func (v *View) SpanAt(seq uint64) (*EventSpan, error) {
 }
 
 // SpanAt is like View.SpanAt.
-func (l *Log) SpanAt(seq uint64) (*EventSpan, error) { return findSpan(l.rows.Get, l.rows.Scan, seq) }
+func (l *Log) SpanAt(seq uint64) (*EventSpan, error) {
+	span, err := findSpan(l.rows.Get, l.rows.Scan, seq)
+	return span, l.rows.watch.note(err)
+}
 
 // SpanAt is like View.SpanAt. It does not know the events of this batch.
 func (b *Batch) SpanAt(seq uint64) *EventSpan { return must(findSpan(b.w.Get, b.w.Scan, seq)) }
@@ -70,8 +71,8 @@ func eachSpan(scan scanner, seq uint64, fn func(*EventSpan) bool) error {
 
 func decodeSpan(raw []byte) (*EventSpan, error) {
 	span := &EventSpan{}
-	if err := proto.Unmarshal(raw, span); err != nil {
-		return nil, fmt.Errorf("row of an event span: %w: the store is damaged", err)
+	if err := decode(tableEventSpans, raw, span); err != nil {
+		return nil, err
 	}
 	return span, nil
 }

@@ -316,8 +316,8 @@ func rowIn[T proto.Message](l *Log, into T, table byte, parts ...string) (T, err
 	if err != nil {
 		return none, fmt.Errorf("row of table %#x: %w", table, err)
 	}
-	if err := proto.Unmarshal(raw, into); err != nil {
-		return none, fmt.Errorf("row of table %#x: %w", table, err)
+	if err := decode(table, raw, into); err != nil {
+		return none, l.rows.watch.note(err)
 	}
 	return into, nil
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -43,8 +42,11 @@ func (s *Search) inFields(of proto.Message, names ...protoreflect.Name) rowTest 
 	slices.Sort(numbers)
 	return func(record []byte) bool {
 		for _, number := range numbers {
+			if len(record) == 0 {
+				break
+			}
 			var text []byte
-			if text, record = cutField(record, number); isFoundIn(s, text) {
+			if text, record = cutField(record, number); isFoundIn(s, text) || record == nil { // its reader must learn that it is malformed
 				return true
 			}
 		}
@@ -66,8 +68,8 @@ func (t rowTest) andField(of proto.Message, name protoreflect.Name, accepts func
 
 func (t rowTest) accepts(record []byte) bool { return t == nil || t(record) }
 
-// cutField returns the content of a text or message field, or nil, and the fields after it. It relies on the order
-// in which encode writes fields.
+// cutField returns the content of a text or message field, or nil, and the fields after it. These are nil if the record is
+// malformed. It relies on the order in which encode writes fields.
 func cutField(record []byte, wanted protowire.Number) (content, rest []byte) {
 	for len(record) > 0 {
 		number, start, size := protowire.Number(record[0]>>3), 2, shortText(record)
@@ -86,7 +88,7 @@ func cutField(record []byte, wanted protowire.Number) (content, rest []byte) {
 		}
 		record = record[size:]
 	}
-	return nil, nil
+	return nil, record
 }
 
 // keyAfter returns the lowest key below prefix that follows the one with the last part after.
@@ -131,8 +133,8 @@ type recordPointer[T any] interface {
 
 func decodeRow[T any, P recordPointer[T]](table byte, value []byte) (P, error) {
 	row := P(new(T))
-	if err := proto.Unmarshal(value, row); err != nil {
-		return nil, fmt.Errorf("row of table %#x: %w: the store is damaged", table, err)
+	if err := decode(table, value, row); err != nil {
+		return nil, err
 	}
 	return row, nil
 }
@@ -152,7 +154,7 @@ func findRows[T any, P recordPointer[T]](v *View, table byte, tenant string, q Q
 
 // FindClients runs q on the IDs and names of a tenant's clients.
 func (v *View) FindClients(tenant string, q Query) (found []*Client, next string) {
-	return clientRows(v, tenant, q, decodeClient)
+	return clientRows(v, tenant, q, v.listedClient)
 }
 
 func clientRows[T any](v *View, tenant string, q Query, read func(row string) T) (found []T, next string) {
@@ -204,7 +206,7 @@ func (v *View) FindAgents(tenant, owner string, q Query) (found []*Client, next 
 		if agent == nil || !byName.accepts(record) && !byPurpose.accepts(agent) {
 			return false, nil
 		}
-		found = append(found, decodeClient(row))
+		found = append(found, v.listedClient(row))
 		return true, nil
 	})
 	return found, next, err

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 
 	"google.golang.org/protobuf/proto"
@@ -19,8 +18,8 @@ func (v *View) Reach(tenant string) (all []*Reach, err error) {
 	prefix := storage.Key(tableReach, tenant)
 	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
 		reach := &Reach{}
-		if err := proto.Unmarshal(value, reach); err != nil {
-			return fmt.Errorf("row of a tenant's reach: %w: the store is damaged", err)
+		if err := decode(tableReach, value, reach); err != nil {
+			return err
 		}
 		all = append(all, reach)
 		return nil

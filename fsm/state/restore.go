@@ -56,8 +56,8 @@ func (t *Table) TenantOf(key []byte) string {
 // EachPair calls fn for each key of the table that either view has, in key order, and returns the first error.
 // It reads from disk, and does not see uncommitted writes. fn may keep the pair.
 func (t *Table) EachPair(backup, running *View, fn func(RowPair) error) error {
-	older := rowCursor{db: backup.db, from: []byte{t.Number}}
-	newer := rowCursor{db: running.db, from: []byte{t.Number}}
+	older := rowCursor{db: backup.db.DB, from: []byte{t.Number}}
+	newer := rowCursor{db: running.db.DB, from: []byte{t.Number}}
 	for {
 		if err := errors.Join(older.fill(), newer.fill()); err != nil {
 			return err

@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"encoding/hex"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -23,8 +22,8 @@ func (v *View) RetiredSecrets(tenant, client string) (all []*SecretHash, err err
 	prefix := storage.Key(tableRetiredSecrets, tenant, client)
 	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
 		secret := &SecretHash{}
-		if err := proto.Unmarshal(value, secret); err != nil {
-			return fmt.Errorf("row of a retired secret: %w: the store is damaged", err)
+		if err := decode(tableRetiredSecrets, value, secret); err != nil {
+			return err
 		}
 		all = append(all, secret)
 		return nil

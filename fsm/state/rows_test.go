@@ -229,12 +229,12 @@ func TestEachViewGetsItsOwnVersionOfAClient(t *testing.T) {
 	old, now, other := rowOf("a", 1), rowOf("a", 2), rowOf("b", 3)
 	for range 3 {
 		for row, want := range map[string]uint64{old: 1, now: 2, other: 3} {
-			c := cache.getOrDecode(row)
+			c := must(cache.getOrDecode(row))
 			assert.Equal(t, want, c.GetGeneration())
 			assert.Equal(t, rowKey(row), c.GetId())
 		}
 	}
-	first, again := cache.getOrDecode(now), cache.getOrDecode(now)
+	first, again := must(cache.getOrDecode(now)), must(cache.getOrDecode(now))
 	assert.Same(t, again, first, "a client that was just decoded is decoded again")
 }
 

@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/storage"
@@ -108,8 +105,8 @@ func (v *View) EachUserOfStore(tenant, store string, fn func(*User) error) error
 			return nil
 		}
 		u := &User{}
-		if err := proto.Unmarshal(value, u); err != nil {
-			return fmt.Errorf("user: %w: the store is damaged", err)
+		if err := decode(tableUsers, value, u); err != nil {
+			return err
 		}
 		if u.GetStore() != store {
 			return nil

@@ -1,11 +1,8 @@
 package state
 
 import (
-	"fmt"
 	"math"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -78,8 +75,8 @@ func credentialsOf(scan scanner, tenant, user string) ([]*Credential, error) {
 	var out []*Credential
 	err := scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
 		c := &Credential{}
-		if err := proto.Unmarshal(value, c); err != nil {
-			return fmt.Errorf("row of table %#x: %w: the store is damaged", tableCredentials, err)
+		if err := decode(tableCredentials, value, c); err != nil {
+			return err
 		}
 		out = append(out, c)
 		return nil

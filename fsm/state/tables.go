@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -424,8 +423,8 @@ func TableByNumber(number byte) *Table {
 // DecodeRecord decodes the value of a row. t.Record must not be nil.
 func (t *Table) DecodeRecord(value []byte) (proto.Message, error) {
 	m := t.Record.ProtoReflect().Type().New().Interface()
-	if err := proto.Unmarshal(value, m); err != nil {
-		return nil, fmt.Errorf("row of table %#x: %w: the store is damaged", t.Number, err)
+	if err := decode(t.Number, value, m); err != nil {
+		return nil, err
 	}
 	return m, nil
 }

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -282,7 +281,7 @@ func (r *UsageReader) EachFinished(tenant, api, holder string, by plans.Period, 
 	return r.log.rows.Scan(prefix, storage.PrefixEnd(prefix), func(key, value []byte) error {
 		var err error
 		if intervals, err = decodeIntervals(intervals[:0], value); err != nil {
-			return fmt.Errorf("row of table %#x: %w: the store is damaged", tableUsage, err)
+			return &RowError{Table: tableUsage, cause: err}
 		}
 
 		fn(plans.Key{Tenant: tenant, API: api, Caller: keyPart(key, 3), Sandbox: keyPart(key, 4) == subscription.Sandbox}, intervals)
@@ -293,8 +292,11 @@ func (r *UsageReader) EachFinished(tenant, api, holder string, by plans.Period, 
 // decodeIntervals appends the intervals of an encoded Usage. The generated code would allocate each, and take most of a query's time.
 func decodeIntervals(all []Interval, row []byte) ([]Interval, error) {
 	err := eachUsageField(row, func(number protowire.Number, _ int64, message []byte) error {
-		if number != 1 {
+		if number == 2 { // its expiry
 			return nil
+		}
+		if number != 1 {
+			return errUnknownField(number)
 		}
 		all = append(all, Interval{})
 		return all[len(all)-1].decode(message)
@@ -324,6 +326,8 @@ func (in *Interval) decode(message []byte) error {
 			return in.decodeModel(text)
 		case 9:
 			in.Plan = string(text)
+		default:
+			return errUnknownField(number)
 		}
 		return nil
 	})
@@ -343,6 +347,8 @@ func (in *Interval) decodeModel(message []byte) error {
 			use.Output = n
 		case 4:
 			use.Cached = n
+		default:
+			return errUnknownField(number)
 		}
 		return nil
 	})

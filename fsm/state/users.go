@@ -2,9 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -125,8 +122,8 @@ func (v *View) LockedAccounts(tenant, class string, now int64, fn func(account s
 		}
 
 		a := &Attempts{}
-		if err := proto.Unmarshal(value, a); err != nil {
-			return fmt.Errorf("count of wrong passwords: %w: the store is damaged", err)
+		if err := decode(tableAttempts, value, a); err != nil {
+			return err
 		}
 		if a.GetLockedUntil() <= now {
 			return nil

@@ -8,8 +8,8 @@
 // A View is immutable and safe for concurrent use. Callers must not modify the records that it returns. A
 // Batch belongs to one goroutine.
 //
-// What is not there is nil, or "" for a name, in memory and on disk alike. An error always means that the store is damaged, broken or
-// closed, and comes with a nil record.
+// What is not there is nil, or "" for a name, in memory and on disk alike. An error always means that the store is broken or closed, or
+// is a *RowError, and comes with a nil record.
 package state
 
 import (
@@ -18,7 +18,6 @@ import (
 	"fmt"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -32,7 +31,7 @@ type View struct {
 	cluster     *Cluster // cached from tree, because every request needs it; may be nil
 	largeTables rows
 	decoded     *clientCache
-	db          *storage.DB
+	db          watchedDB
 	host        *TenantHost
 	onRead      func(table byte) // see storage.Options.OnRead
 	inBatch     bool             // see failRead
@@ -79,7 +78,7 @@ func (v *View) HostIssuer(tenant string) string {
 
 // Load builds the first View from a newly opened store. An empty store gives a View at index 0.
 func Load(db *storage.DB) (*View, error) {
-	v := &View{db: db, decoded: newClientCache(), onRead: db.OnRead()}
+	v := &View{db: watchedDB{db, Watch{ofStore: &rowErrors{}}}, decoded: newClientCache(), onRead: db.OnRead()}
 	raw, err := db.Get(keyApplied)
 	if errors.Is(err, storage.ErrNotFound) {
 		return v, v.load()
@@ -243,7 +242,11 @@ func (v *View) Client(tenant, id string) *Client {
 		v.decoded.readDecoy()
 		return nil
 	}
-	return v.decoded.getOrDecode(row)
+	c, err := v.decoded.getOrDecode(row)
+	if err != nil {
+		_ = v.failRead(err) // the request fails by its Watch
+	}
+	return c
 }
 
 // ListClients returns up to limit clients of a tenant, starting after the given ID.
@@ -263,7 +266,7 @@ func (v *View) ClientNames(tenant, after string, limit int) []ClientName {
 func (v *View) EachClient(tenant string, fn func(*Client)) {
 	v.largeTables.scanPrefix(storage.Key(tableClients, tenant), func(row string) bool {
 		v.noteRead(tableClients)
-		fn(decodeClient(row))
+		fn(v.listedClient(row))
 		return true
 	})
 }
@@ -271,7 +274,7 @@ func (v *View) EachClient(tenant string, fn func(*Client)) {
 // ClientsSince calls fn for each client of a tenant that was added or changed since an older view. It may
 // also report unchanged clients. It is fast when few clients have changed.
 func (v *View) ClientsSince(old *View, tenant string, fn func(*Client)) {
-	v.largeTables.scanChanged(old.largeTables, storage.Key(tableClients, tenant), func(row string) { fn(decodeClient(row)) })
+	v.largeTables.scanChanged(old.largeTables, storage.Key(tableClients, tenant), func(row string) { fn(v.listedClient(row)) })
 }
 
 // SigningKeys returns a tenant's signing keys, ordered by kid. An empty tenant means all tenants.
@@ -401,8 +404,8 @@ func (v *View) OpaqueToken(minute uint64, hash [32]byte) (*OpaqueToken, error) {
 	if ParseOpaque(raw, t) {
 		return t, nil
 	}
-	if err := proto.Unmarshal(raw, t); err != nil { // Unmarshal resets t
-		return nil, fmt.Errorf("opaque token row: %w", err)
+	if err := decode(tableOpaque, raw, t); err != nil { // it resets t
+		return nil, v.failRead(err)
 	}
 	return t, nil
 }
@@ -450,7 +453,7 @@ func ReadPosition(s *storage.Snapshot) (p Position, err error) {
 	if err := read(keyCounters, func(raw []byte) (err error) { p.Counters, err = decodeCounters(raw); return err }); err != nil {
 		return p, err
 	}
-	err = read([]byte{tableCluster}, func(raw []byte) error { p.Cluster = &Cluster{}; return proto.Unmarshal(raw, p.Cluster) })
+	err = read([]byte{tableCluster}, func(raw []byte) error { p.Cluster = &Cluster{}; return decode(tableCluster, raw, p.Cluster) })
 	return p, err
 }
 
