@@ -101,7 +101,9 @@ paths:
   /devportal/v1/apis/{id}/document: {$ref: 'openapi/apis.yaml#/paths/~1devportal~1v1~1apis~1{id}~1document'}
 
   /admin/v1/bin: {$ref: 'openapi/applications.yaml#/paths/~1admin~1v1~1bin'}
+  /admin/v1/bin/{id}: {$ref: 'openapi/applications.yaml#/paths/~1admin~1v1~1bin~1{id}'}
   /devportal/v1/bin: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1bin'}
+  /devportal/v1/bin/{id}: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1bin~1{id}'}
   /devportal/v1/applications: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications'}
   /devportal/v1/applications/{id}: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}'}
   /devportal/v1/applications/{id}/undelete: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1undelete'}

@@ -155,7 +155,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 	rest.Deleting = true
 	rest.Disabled = true
 	s.PutAPI(old, rest)
-	s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
+	s.publishDeletedAPI(c.GetTenant(), c.GetName()) // first, or an open API would admit whom it has blocked
 	s.closeToKeys(old, nil)
 	s.clearDefaultAudiences(old)
 

@@ -184,7 +184,7 @@ func (b *apiBatch) dropNext() {
 // returnNext takes a part of an undeleted API from the bin.
 func (b *apiBatch) returnNext() {
 	firstPass := b.change.GetStage() == state.APIChange_RETURN
-	part, position := b.NextAPIPart(b.api.GetTenant(), b.api.GetName(), b.change.GetAfter())
+	part, position := b.NextAPIPart(b.change)
 	switch {
 	case part == nil && firstPass:
 		b.begin(state.APIChange_RETURN_PASSED)
@@ -200,7 +200,7 @@ func (b *apiBatch) returnNext() {
 		return
 	}
 
-	b.DeleteAPIPart(b.api.GetTenant(), b.api.GetName(), position)
+	b.DeleteAPIPart(b.change, position)
 	b.PutAPIDocumentation(b.api, part.GetDocumentation())
 	if part.GetSubscription() != nil {
 		b.returnSubscription(part)

@@ -8,8 +8,8 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// A deletion keeps the record itself, with its parts, in the bin. No decision reads the bin, so for all of them the record is
-// gone. This file fills the bin, and undelete.go brings records back.
+// A deletion keeps the record itself, with its parts, in the bin. For every decision the record is gone, but gateways keep a
+// deleted API as a disabled one. This file fills the bin, and undelete.go brings records back.
 
 // deletion is a command that deletes a record of a kind that the bin holds.
 type deletion interface {
@@ -33,7 +33,40 @@ func (s step) putInBin(c deletion, e *state.BinEntry, parts ...*state.BinPart) {
 	if e.GetKind() != state.BinKeyManager && e.GetKind() != state.BinIdentityProvider {
 		e.ExpiresAt = s.now/1000 + state.BinRetention
 	}
+	e.HoldsRoute = s.keepsEveryDeletion() && e.GetApi().HasRoute()
+	s.addToBin(e, parts)
+}
+
+// keepsEveryDeletion is false at feature level 1, where the bin has one entry for each ID.
+func (s step) keepsEveryDeletion() bool { return s.Counters().Level >= 2 }
+
+// addToBin stores an entry beside the others with its ID.
+func (s step) addToBin(e *state.BinEntry, parts []*state.BinPart) {
+	e.Slot = 0
+	if s.keepsEveryDeletion() {
+		for _, other := range s.BinEntries(e.GetTenant(), e.GetKind(), e.GetId()) {
+			e.Slot = max(e.GetSlot(), other.GetSlot()+1)
+		}
+	}
 	s.PutInBin(e, parts)
+}
+
+// publishDeletedAPI tells gateways what is left of an API that is not in use.
+func (s step) publishDeletedAPI(tenant, name string) {
+	if s.BinEntry(tenant, state.BinAPI, name).GetHoldsRoute() {
+		s.emitChanged(tenant, eventAPI, name)
+		return
+	}
+	s.emitDeleted(tenant, eventAPI, name)
+}
+
+// publishFreedRoutes tells gateways of the APIs that were purged or have expired, unless a newer one has the name.
+func (s step) publishFreedRoutes() {
+	for _, e := range s.TakeFreedRoutes() {
+		if api := s.API(e.GetTenant(), e.GetId()); s.isLive(e.GetTenant()) && (api == nil || api.GetDeleting()) {
+			s.publishDeletedAPI(e.GetTenant(), e.GetId())
+		}
+	}
 }
 
 // findInBin returns the entry that a command names, or the reason to reject that command.
@@ -41,7 +74,7 @@ func (s step) findInBin(tenant, kind, id string, expect uint64) (*state.BinEntry
 	if !fitsKey(tenant, id) || !slices.Contains(state.BinKinds(), kind) {
 		return nil, command.Invalid
 	}
-	e := s.BinEntry(tenant, kind, id)
+	e := s.BinEntryOf(tenant, kind, id, expect)
 	if e != nil && kind == state.BinAPI && s.isAPIBusy(tenant, id) {
 		return nil, command.Busy
 	}
@@ -53,12 +86,11 @@ func (s step) purge(c *command.Purge) command.Result {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
+	isLast := s.BinEntry(e.GetTenant(), e.GetKind(), e.GetId()).GetSlot() == e.GetSlot()
+
 	s.forgetKeyManager(e.GetKeyManager())
-	s.RemoveFromBin(c.GetTenant(), c.GetRecordKind(), c.GetId())
-	if e.GetKind() != state.BinAPI {
-		return command.Result{}
-	}
-	if s.API(c.GetTenant(), c.GetId()) == nil {
+	s.RemoveFromBin(e)
+	if e.GetKind() == state.BinAPI && isLast && s.API(c.GetTenant(), c.GetId()) == nil { // or else they are a later one's
 		s.DeleteCounts(c.GetTenant(), c.GetId())
 	}
 	return command.Result{}
@@ -69,8 +101,15 @@ func (s step) makeRoomFor(app *state.Application, room int) {
 	ids := s.BinnedApplicationsOf(app.GetTenant(), app.GetOwner())
 	ids = without(ids, []string{app.GetId()})
 	for _, id := range ids[:max(len(ids)-room, 0)] {
-		s.RemoveFromBin(app.GetTenant(), state.BinApplication, id)
+		s.RemoveFromBin(pickOldest(s.BinEntries(app.GetTenant(), state.BinApplication, id)))
 	}
+}
+
+func pickOldest(entries []*state.BinEntry) *state.BinEntry {
+	if len(entries) == 0 {
+		return nil
+	}
+	return entries[0]
 }
 
 // binApplication keeps an application with its subscriptions, its API keys, and the clients that were created for it at the
@@ -127,7 +166,12 @@ func (s step) partsOfClient(c *state.Client) []*state.BinPart {
 // binUser keeps a user with her factors and linked accounts. Her sessions and consents end.
 func (s step) binUser(c deletion, u *state.User, credentials []*state.Credential) {
 	// A user of a directory or a provider gets the same ID with each new account, and an erasure must leave none of them.
-	s.RemoveFromBin(u.GetTenant(), state.BinUser, u.GetId())
+	if c.GetPurge() || !s.keepsEveryDeletion() {
+		for _, earlier := range s.BinEntries(u.GetTenant(), state.BinUser, u.GetId()) {
+			s.RemoveFromBin(earlier)
+		}
+	}
+
 	var parts []*state.BinPart
 	for _, credential := range credentials {
 		parts = append(parts, &state.BinPart{Credential: credential})
@@ -150,7 +194,8 @@ func (s step) binAPI(c deletion, api *state.API) {
 
 // binSubscription adds a subscription or a block to its API in the bin.
 func (s step) binSubscription(api *state.API, found *state.Subscription) {
-	e := &state.BinEntry{Tenant: api.GetTenant(), Kind: state.BinAPI, Id: api.GetName()}
+	last := s.BinEntry(api.GetTenant(), state.BinAPI, api.GetName())
+	e := &state.BinEntry{Tenant: api.GetTenant(), Kind: state.BinAPI, Id: api.GetName(), Slot: last.GetSlot()}
 	s.PutBinPart(e, s.subscriptionPart(found, api))
 	if !found.IsBlock() {
 		return
@@ -190,10 +235,11 @@ func (s step) holderCreatedAt(of *state.Subscription) int64 {
 
 // dropBinnedAPIKeys keeps the API keys of a deleted application from coming back with it.
 func (s step) dropBinnedAPIKeys(tenant, application string) {
-	e := s.BinEntry(tenant, state.BinApplication, application)
-	for _, part := range s.BinParts(e) {
-		if part.GetApiKey() != nil {
-			s.DeleteBinPart(e, part)
+	for _, e := range s.BinEntries(tenant, state.BinApplication, application) {
+		for _, part := range s.BinParts(e) {
+			if part.GetApiKey() != nil {
+				s.DeleteBinPart(e, part)
+			}
 		}
 	}
 }

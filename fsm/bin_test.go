@@ -121,3 +121,26 @@ func TestAClientThatHasRegisteredItselfIsDeletedAtOnce(t *testing.T) {
 	n.must(&command.DeleteClient{Tenant: "default", Id: "stranger"})
 	assert.Nil(t, n.binEntry("default", state.BinClient, "stranger"))
 }
+
+func TestGatewaysLoseADeletedAPIWhenItExpires(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.SetFeatureLevel{Level: 2})
+	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "pay", Context: "/pay"}})
+	published := func() *state.API {
+		log := must(n.View().OpenLog())
+		defer log.Close()
+		return must(log.API("default", "pay"))
+	}
+
+	n.must(&command.DeleteAPI{Tenant: "default", Name: "pay"})
+	assert.True(t, published().GetDisabled())
+	deletion := n.View().Revocation("default", "", eventAPI, "pay", 0)
+	assert.Zero(t, deletion.ExpiresAt, "a gateway that starts later must get it too")
+
+	later := n.now + (state.BinRetention+120)*1000
+	n.must(&command.ClockAdvance{To: later})
+	n.must(&command.Expire{UpTo: later, Limit: 100})
+	assert.Nil(t, published())
+	assert.Greater(t, n.View().Revocation("default", "", eventAPI, "pay", 0).Seq, deletion.Seq)
+}

@@ -169,7 +169,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) command.Result {
 
 	if c.GetPurge() {
 		s.forgetKeyManager(old)
-	} else { // it takes the place of any of that name in the bin
+	} else if !s.keepsEveryDeletion() { // it takes the place of any of that name in the bin
 		replaced := s.BinEntry(c.GetTenant(), state.BinKeyManager, c.GetName())
 		s.forgetKeyManager(replaced.GetKeyManager())
 	}
@@ -196,7 +196,12 @@ func (s step) forgetKeyManager(m *state.KeyManager) {
 // so its new tokens would pass when the key manager comes back.
 func (s step) endClientInBin(k *state.ApplicationKey) {
 	for _, owner := range slices.Compact([]string{k.GetTenant(), state.GlobalTenant}) {
-		e := s.BinEntry(owner, state.BinKeyManager, k.GetKeyManager())
+		var e *state.BinEntry
+		for _, deleted := range s.BinEntries(owner, state.BinKeyManager, k.GetKeyManager()) {
+			if e == nil || deleted.GetKeyManager().GetId() == k.GetKeyManagerId() {
+				e = deleted
+			}
+		}
 		if e.GetKeyManager().GetId() != k.GetKeyManagerId() || k.GetConsumerKey() == "" {
 			continue
 		}

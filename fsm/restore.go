@@ -20,6 +20,7 @@ import (
 //
 //   - restore_cluster.go keeps what the cluster has of itself: its identity, members, keys and gateways.
 //   - restore_records.go has the closed list of what else never goes back.
+//   - restore_bin.go makes the bin the backup's.
 //   - restore_tokens.go ends the tokens, and lets API keys go on.
 //   - restore_external.go deals with other key managers, which no restore sets back.
 //   - restore_report.go and restore_fields.go list the differences.
@@ -200,6 +201,7 @@ func (r *restore) run() (err error) {
 	r.keepRevocations()
 	r.mergeRecords()
 	r.emptyNewerBin()
+	r.refillBin()
 	r.suspectSources()
 	r.followKeyManagers()
 

@@ -63,10 +63,6 @@ func merge[M proto.Message](r *restore, unindex, put func(M)) {
 			next = r.mergeVersions(tenant, backup, running)
 		case !r.plan.Exact && r.continues(tenant) && r.carriesRestriction(running):
 			next = r.fitIn(running)
-		case r.plan.Exact && r.continues(tenant): // so that an undo puts back into the bin what the restore has taken out
-			if e, parts := r.findInBinOf(r.backup, tenant, running); e != nil {
-				r.PutInBin(e, parts)
-			}
 		}
 		if next == nil || proto.Equal(next, backup) {
 			return
@@ -429,7 +425,7 @@ func (r *restore) takeFromBin(tenant string, record proto.Message) proto.Message
 		return r.decode(tableOf(record), nil)
 	}
 	r.binParts = append(r.binParts, parts...)
-	r.RemoveFromBin(tenant, e.GetKind(), e.GetId())
+	r.RemoveFromBin(e)
 	return e.Record()
 }
 
@@ -439,29 +435,12 @@ func (r *restore) findInBinOf(v *state.View, tenant string, record proto.Message
 	if p, isProvider := record.(*state.IdentityProvider); isProvider {
 		id = p.GetName()
 	}
-	e := must(v.BinEntry(tenant, strings.ReplaceAll(tableOf(record).Name, " ", "-"), id))
-	parts := must(v.BinParts(e))
-	if e == nil || !isSameRecord(record, e.Record()) {
-		return nil, nil
+	for _, e := range slices.Backward(must(v.BinEntries(tenant, strings.ReplaceAll(tableOf(record).Name, " ", "-"), id))) {
+		if isSameRecord(record, e.Record()) {
+			return e, must(v.BinParts(e))
+		}
 	}
-	return e, parts
-}
-
-// emptyNewerBin purges what was deleted after the backup and has not come back with it. Otherwise a developer could undelete an
-// application with subscriptions that the restore has undone. Only administrators undelete the kinds that never expire.
-func (r *restore) emptyNewerBin() {
-	eachChanged(r, func(tenant string, _, running *state.BinEntry) {
-		if running.GetExpiresAt() == 0 || !r.continues(tenant) {
-			return
-		}
-		e := r.BinEntry(tenant, running.GetKind(), running.GetId())
-		if e.GetGeneration() == running.GetGeneration() {
-			r.RemoveFromBin(tenant, e.GetKind(), e.GetId())
-			r.report.Changes = append(r.report.Changes, RestoreChange{
-				Tenant: tenant, Kind: "deleted " + e.GetKind(), ID: e.GetId(), Name: e.GetName(), Outcome: outcomeRemoved,
-			})
-		}
-	})
+	return nil, nil
 }
 
 // isSameRecord reports whether a and b are versions of one record, and not two that have had the same name. Either may be nil.

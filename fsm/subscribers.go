@@ -138,6 +138,7 @@ func (s step) isLive(tenant string) bool {
 // publishChanges publishes the clients, keys and applications that were written or deleted. It must run after each
 // command, because nodes group commands into batches differently.
 func (s step) publishChanges() {
+	s.publishFreedRoutes()
 	changes := s.TakeSubscriberChanges()
 	back := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
 	s.detachClients(slices.DeleteFunc(changes.DeletedClients, back))

@@ -44,7 +44,7 @@ func (s step) undelete(c *command.Undelete) command.Result {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
-	s.RemoveFromBin(e.GetTenant(), e.GetKind(), e.GetId())
+	s.RemoveFromBin(e)
 	u.returnSubscriptions()
 	return command.Result{Generation: s.index}
 }
@@ -217,9 +217,9 @@ func (u undeletion) undeleteAPI(api *state.API) command.Result {
 	}
 	u.PutAPI(next, stored)
 	u.ForgetDeletion(api.GetTenant(), state.RefAPI, api.GetName())
-	u.TakeAPIFromBin(api.GetTenant(), api.GetName())
+	u.TakeAPIFromBin(u.entry)
 
-	change := &state.APIChange{Tenant: api.GetTenant(), Api: api.GetName(), Stage: state.APIChange_RETURN}
+	change := &state.APIChange{Tenant: api.GetTenant(), Api: api.GetName(), Stage: state.APIChange_RETURN, BinSlot: u.entry.GetSlot()}
 	u.runAPIBatch(change, stored)
 	return command.Result{Generation: u.index}
 }
@@ -308,8 +308,17 @@ func (s step) storeReturned(api *state.API, block, next *state.Subscription) {
 	s.reviewRoles([]*state.Subscription{next})
 }
 
+// passToBin gives a subscription to the entry of its API or holder, or else to the last of that name.
 func (s step) passToBin(kind, id string, p *state.BinPart) {
-	other := s.BinEntry(p.GetSubscription().GetTenant(), kind, id)
+	var other *state.BinEntry
+	for _, e := range s.BinEntries(p.GetSubscription().GetTenant(), kind, id) {
+		other = e
+		isItsAPI := e.GetApi() != nil && e.GetApi().GetCreatedAt() == p.GetApiCreatedAt()
+		if isItsAPI || e.GetClient() != nil && e.GetClient().GetCreatedAt() == p.GetHolderCreatedAt() {
+			break
+		}
+	}
+
 	if other != nil {
 		s.PutBinPart(other, p)
 	}

@@ -330,6 +330,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/BinEntry'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'

@@ -68,6 +68,20 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/DeletedRecordList'}
         <<: *read-problems
+  /admin/v1/bin/{id}:
+    delete:
+      operationId: purgeBinEntry
+      tags: [Bin]
+      summary: Erase a deleted record for good
+      description: The path has the `entry` that the list shows. No record in use and no other entry changes.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Deleted'}
+        <<: *action-problems
   /devportal/v1/bin:
     get:
       operationId: listDeletedApplications
@@ -89,6 +103,21 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/DeletedRecordList'}
         <<: *read-problems
+  /devportal/v1/bin/{id}:
+    delete:
+      operationId: purgeDeletedApplication
+      tags: [Applications]
+      summary: Erase a deleted application for good
+      description: The path has the `entry` that the list shows. No record in use and no other entry changes.
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Deleted'}
+        <<: *action-problems
+        '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications:
     post:
       operationId: createApplication
@@ -241,6 +270,7 @@ paths:
       security: [{developer: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/BinEntry'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '200':
@@ -990,8 +1020,9 @@ components:
         generation: {$ref: 'common.yaml#/x-properties/generation'}
     DeletedRecord:
       type: object
-      required: [kind, id, name, deleted_at, deleted_by]
+      required: [entry, kind, id, name, deleted_at, deleted_by]
       properties:
+        entry: {type: string, description: 'The ID of this entry, since the bin can hold several records with one ID'}
         kind: {type: string, enum: [application, client, user, api, key-manager, identity-provider]}
         id: {type: string, description: 'What names the record in its path'}
         name: {type: string}
@@ -1000,6 +1031,7 @@ components:
         deleted_at: {type: integer, format: int64}
         deleted_by: {type: string, description: 'Such as `user ann`, `client deploy` or `token ID`. A user who is gone, or is of another tenant, appears as her ID'}
         expires_at: {type: integer, format: int64, description: When it is purged. Key managers and identity providers stay until somebody purges them}
+        opens: {type: array, items: {type: string}, description: The APIs to which a proxy gives requests for this API once it has left the bin}
     DeletedRecordList:
       type: object
       required: [items]

@@ -548,6 +548,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/ClientIdOrUrl'
+        - $ref: 'common.yaml#/components/parameters/BinEntry'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '200':

@@ -39,7 +39,8 @@ components:
     DryRun: {name: dry_run, in: query, description: 'With `true`, nothing changes. The request passes all checks on a copy of the state, and the answer is 200 with a `DryRunResult`: who would lose or gain an API', schema: {type: string, enum: ['true']}}
     ListAccessChanges: {name: access_changes, in: query, description: 'With `true`, the answer also has the member `access_changes` of a `DryRunResult`: who has lost or gained an API. A deletion then answers 200. The member is missing if the node could not find that out in time', schema: {type: string, enum: ['true', 'false']}}
     Force: {name: force, in: query, schema: {type: string, enum: ['true', 'false']}}
-    Purge: {name: purge, in: query, description: 'Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin', schema: {type: boolean}}
+    BinEntry: {name: entry, in: query, description: 'The `entry` of the deleted record in the bin. By default, it is the last with this ID', schema: {type: string}}
+    Purge: {name: purge, in: query, description: 'Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin', schema: {type: boolean}}
     IgnoreBin: {name: ignore_bin, in: query, description: 'Add it although a deleted one in the bin has its issuer. Otherwise the answer is 409 with the code `in_bin`', schema: {type: boolean}}
     ConfirmLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
   headers:

@@ -186,6 +186,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/BinEntry'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '200':

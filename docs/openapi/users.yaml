@@ -195,6 +195,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/BinEntry'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '200':

@@ -46,6 +46,9 @@ func (a *API) routes() (routes []string) {
 	return routes
 }
 
+// HasRoute reports whether a proxy would find the API, which may be nil, by a request's path.
+func (a *API) HasRoute() bool { return len(a.routes()) > 0 && !a.GetUnconfirmed() }
+
 // SharesRouteWith reports whether no gateway could tell which of the two APIs some request is for.
 func (a *API) SharesRouteWith(other *API) bool {
 	return slices.ContainsFunc(a.routes(), func(route string) bool { return slices.Contains(other.routes(), route) })

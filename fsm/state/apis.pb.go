@@ -677,6 +677,7 @@ type APIChange struct {
 	Old           *API                   `protobuf:"bytes,5,opt,name=old,proto3" json:"old,omitempty"`                                 // the API before an update or a deletion
 	CopiesFrom    string                 `protobuf:"bytes,6,opt,name=copies_from,json=copiesFrom,proto3" json:"copies_from,omitempty"` // the earlier version, if it becomes a new one
 	Purge         bool                   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"`                            // a deletion keeps nothing in the bin
+	BinSlot       uint32                 `protobuf:"varint,200,opt,name=bin_slot,json=binSlot,proto3" json:"bin_slot,omitempty"`       // of the entry whose parts return
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -758,6 +759,13 @@ func (x *APIChange) GetPurge() bool {
 		return x.Purge
 	}
 	return false
+}
+
+func (x *APIChange) GetBinSlot() uint32 {
+	if x != nil {
+		return x.BinSlot
+	}
+	return 0
 }
 
 // KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key manager with the same
@@ -1822,7 +1830,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"generation\x18< \x01(\x04B\x04\x98\xb5\x18\x03R\n" +
 	"generation\x12\x1e\n" +
 	"\acopying\x18= \x01(\bB\x04\x98\xb5\x18\x03R\acopying\x12 \n" +
-	"\bdeleting\x18> \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xb6\x02\n" +
+	"\bdeleting\x18> \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xd2\x02\n" +
 	"\tAPIChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x127\n" +
@@ -1831,7 +1839,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x03old\x18\x05 \x01(\v2\x15.keyraft.state.v1.APIR\x03old\x12\x1f\n" +
 	"\vcopies_from\x18\x06 \x01(\tR\n" +
 	"copiesFrom\x12\x14\n" +
-	"\x05purge\x18\a \x01(\bR\x05purge\"P\n" +
+	"\x05purge\x18\a \x01(\bR\x05purge\x12\x1a\n" +
+	"\bbin_slot\x18\xc8\x01 \x01(\rR\abinSlot\"P\n" +
 	"\x05Stage\x12\b\n" +
 	"\x04DONE\x10\x00\x12\n" +
 	"\n" +

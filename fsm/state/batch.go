@@ -29,6 +29,7 @@ type Batch struct {
 	subscriberChanges SubscriberChanges
 	ownerChanges      []OwnerChange
 	endedShares       []EndedShare
+	freedRoutes       []*BinEntry
 }
 
 // chainKey is the key for the running hash of all state changes. It need not be secret: the hash only detects

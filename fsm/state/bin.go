@@ -2,7 +2,10 @@ package state
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
+	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -46,31 +49,103 @@ func (e *BinEntry) Record() proto.Message {
 	return e.GetIdentityProvider()
 }
 
+// KeyInUse returns the key that the record has in its own table.
+func (e *BinEntry) KeyInUse() []byte {
+	inUse := [...]byte{tableApplications, tableClients, tableUsers, tableAPIs, tableKeyManagers, tableIdentityProviders}
+	return storage.Key(inUse[slices.Index(BinKinds(), e.GetKind())], e.GetTenant(), e.GetId())
+}
+
+// KeyInBin returns what the entry has in place of an ID in the keys of its rows. e may be nil.
+func (e *BinEntry) KeyInBin() string {
+	if e.GetSlot() == 0 {
+		return e.GetId()
+	}
+	return fmt.Sprintf("%s\x00%08x", e.GetId(), e.GetSlot())
+}
+
+func (e *BinEntry) key(table byte) []byte {
+	return storage.Key(table, e.GetTenant(), e.GetKind(), e.KeyInBin())
+}
+
+// binEntries returns the deleted records of a kind with this ID, the oldest deletion first.
+func binEntries(scan scanner, tenant, kind, id string) (all []*BinEntry, err error) {
+	for _, slots := range [...][2]uint32{{0, 0}, {1, math.MaxUint32}} { // the keys of the latter are longer, and lie elsewhere
+		first := &BinEntry{Tenant: tenant, Kind: kind, Id: id, Slot: slots[0]}
+		last := &BinEntry{Tenant: tenant, Kind: kind, Id: id, Slot: slots[1]}
+		err := scan(first.key(tableBin), append(last.key(tableBin), 0), func(_, value []byte) error {
+			e, err := decodeRow[BinEntry](tableBin, value)
+			if e.GetId() == id {
+				all = append(all, e)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	slices.SortStableFunc(all, func(a, b *BinEntry) int { return cmp.Compare(a.GetDeletedAt(), b.GetDeletedAt()) })
+	return all, nil
+}
+
+// pickEntry returns the entry with this generation, or else the last, or nil.
+func pickEntry(all []*BinEntry, generation uint64) (picked *BinEntry) {
+	for _, e := range all {
+		if picked == nil || picked.GetGeneration() != generation {
+			picked = e
+		}
+	}
+	return picked
+}
+
+// BinEntries returns the deleted records of a kind with this ID, the oldest deletion first. It reads from disk.
+func (v *View) BinEntries(tenant, kind, id string) ([]*BinEntry, error) {
+	return binEntries(v.db.Scan, tenant, kind, id)
+}
+
+// BinEntries is like View.BinEntries, but sees the batch's own writes.
+func (b *Batch) BinEntries(tenant, kind, id string) []*BinEntry {
+	return must(binEntries(b.w.Scan, tenant, kind, id))
+}
+
 // BinEntry returns the last deleted record of a kind with this ID, or nil if the bin has none. It reads from disk.
 func (v *View) BinEntry(tenant, kind, id string) (*BinEntry, error) {
-	return rowAt(v, &BinEntry{}, tableBin, tenant, kind, id)
+	return v.BinEntryOf(tenant, kind, id, 0)
 }
 
 // BinEntry is like View.BinEntry, but sees the batch's own writes.
-func (b *Batch) BinEntry(tenant, kind, id string) *BinEntry {
-	return readRecord[BinEntry](b, storage.Key(tableBin, tenant, kind, id))
+func (b *Batch) BinEntry(tenant, kind, id string) *BinEntry { return b.BinEntryOf(tenant, kind, id, 0) }
+
+// BinEntryOf is like BinEntry, but prefers the entry with this generation.
+func (v *View) BinEntryOf(tenant, kind, id string, generation uint64) (*BinEntry, error) {
+	all, err := v.BinEntries(tenant, kind, id)
+	return pickEntry(all, generation), err
+}
+
+// BinEntryOf is like View.BinEntryOf, but sees the batch's own writes.
+func (b *Batch) BinEntryOf(tenant, kind, id string, generation uint64) *BinEntry {
+	return pickEntry(b.BinEntries(tenant, kind, id), generation)
 }
 
 // BinParts returns what was deleted with a record. e may be nil. It reads from disk.
 func (v *View) BinParts(e *BinEntry) ([]*BinPart, error) {
-	return scanRecords[BinPart](v.db.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.GetId())
+	return scanRecords[BinPart](v.db.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.KeyInBin())
 }
 
 // BinParts is like View.BinParts, but sees the batch's own writes.
 func (b *Batch) BinParts(e *BinEntry) []*BinPart {
-	return must(scanRecords[BinPart](b.w.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.GetId()))
+	return must(scanRecords[BinPart](b.w.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.KeyInBin()))
 }
 
-// NextAPIPart returns the part of a deleted API that follows the one at the position after, and its own position. It returns the
-// first for an empty position, and nil behind the last.
-func (b *Batch) NextAPIPart(tenant, api string, after []byte) (part *BinPart, position []byte) {
-	prefix := storage.Key(tableBinParts, tenant, BinAPI, api)
-	abortOn(b.w.Scan(slices.Concat(prefix, after, []byte{0}), storage.PrefixEnd(prefix), func(key, value []byte) error {
+// partsPrefix returns how the keys of the parts begin that return by a change.
+func (c *APIChange) partsPrefix() []byte {
+	return (&BinEntry{Tenant: c.GetTenant(), Kind: BinAPI, Id: c.GetApi(), Slot: c.GetBinSlot()}).key(tableBinParts)
+}
+
+// NextAPIPart returns the next part that returns by a change, and its position. It returns nil behind the last.
+func (b *Batch) NextAPIPart(c *APIChange) (part *BinPart, position []byte) {
+	prefix := c.partsPrefix()
+	abortOn(b.w.Scan(slices.Concat(prefix, c.GetAfter(), []byte{0}), storage.PrefixEnd(prefix), func(key, value []byte) error {
 		position = bytes.Clone(key[len(prefix):])
 		part = must(decodeRow[BinPart](tableBinParts, value))
 		return storage.ErrStop
@@ -79,13 +154,29 @@ func (b *Batch) NextAPIPart(tenant, api string, after []byte) (part *BinPart, po
 }
 
 // DeleteAPIPart removes the part at a position that NextAPIPart has returned.
-func (b *Batch) DeleteAPIPart(tenant, api string, position []byte) {
-	b.delete(append(storage.Key(tableBinParts, tenant, BinAPI, api), position...))
+func (b *Batch) DeleteAPIPart(c *APIChange, position []byte) {
+	b.delete(append(c.partsPrefix(), position...))
 }
 
 // TakeAPIFromBin removes a deleted API's entry. The caller must go on to remove its parts.
-func (b *Batch) TakeAPIFromBin(tenant, api string) {
-	b.delete(storage.Key(tableBin, tenant, BinAPI, api))
+func (b *Batch) TakeAPIFromBin(e *BinEntry) { b.delete(e.key(tableBin)) }
+
+// AsDisabledAPI returns the API that gateways keep for an entry, or nil if they keep none. e may be nil.
+func (e *BinEntry) AsDisabledAPI() *API {
+	if !e.GetHoldsRoute() {
+		return nil
+	}
+	api := proto.CloneOf(e.GetApi())
+	api.Disabled = true
+	api.Plans = nil // these may go, and nobody would tell gateways
+	return api
+}
+
+// TakeFreedRoutes returns the APIs with holds_route that the batch has erased from the bin since the last call.
+func (b *Batch) TakeFreedRoutes() []*BinEntry {
+	freed := b.freedRoutes
+	b.freedRoutes = nil
+	return freed
 }
 
 // FindInBin runs q on the IDs and names of a tenant's deleted records of one kind. It reads from disk.
@@ -132,10 +223,10 @@ func (e *BinEntry) ownerKey() []byte {
 	return storage.AppendString(key, e.GetId())
 }
 
-// PutInBin stores a deleted record with its parts, in place of an earlier one with the same ID, and schedules its expiry.
+// PutInBin stores a deleted record with its parts, in place of any in its slot, and schedules its expiry.
 func (b *Batch) PutInBin(e *BinEntry, parts []*BinPart) {
-	b.RemoveFromBin(e.GetTenant(), e.GetKind(), e.GetId())
-	key := storage.Key(tableBin, e.GetTenant(), e.GetKind(), e.GetId())
+	key := e.key(tableBin)
+	b.RemoveFromBin(readRecord[BinEntry](b, key))
 	b.set(key, encode(e), nil)
 	if e.GetExpiresAt() != 0 {
 		b.queueExpiry(e.GetExpiresAt(), key)
@@ -150,7 +241,7 @@ func (b *Batch) PutInBin(e *BinEntry, parts []*BinPart) {
 
 func (e *BinEntry) partKey(encoded []byte) []byte {
 	hash := sha256.Sum256(encoded)
-	return storage.Key(tableBinParts, e.GetTenant(), e.GetKind(), e.GetId(), string(hash[:16]))
+	return storage.Key(tableBinParts, e.GetTenant(), e.GetKind(), e.KeyInBin(), string(hash[:16]))
 }
 
 // PutBinPart adds a part to a record in the bin.
@@ -165,17 +256,20 @@ func (b *Batch) DeleteBinPart(e *BinEntry, part *BinPart) { b.delete(e.partKey(e
 // fewParts is how many rows RemoveFromBin deletes one by one. A deleted range costs the same for any number, but slows reads.
 const fewParts = 256
 
-// RemoveFromBin erases a deleted record with its parts, if the bin has it. A failed read fails the batch.
-func (b *Batch) RemoveFromBin(tenant, kind, id string) {
-	e := b.BinEntry(tenant, kind, id)
+// RemoveFromBin erases a stored entry with its parts. e may be nil. A failed read fails the batch.
+func (b *Batch) RemoveFromBin(e *BinEntry) {
 	if e == nil {
 		return
 	}
-	keys := [][]byte{storage.Key(tableBin, tenant, kind, id)}
-	if kind == BinApplication {
+	if e.GetHoldsRoute() {
+		b.freedRoutes = append(b.freedRoutes, e)
+	}
+
+	keys := [][]byte{e.key(tableBin)}
+	if e.GetKind() == BinApplication {
 		keys = append(keys, e.ownerKey())
 	}
-	prefix := storage.Key(tableBinParts, tenant, kind, id)
+	prefix := e.key(tableBinParts)
 	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 		if keys = append(keys, bytes.Clone(key)); len(keys) > fewParts {
 			return storage.ErrStop

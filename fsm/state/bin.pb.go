@@ -43,6 +43,8 @@ type BinEntry struct {
 	Api              *API              `protobuf:"bytes,14,opt,name=api,proto3" json:"api,omitempty"`
 	KeyManager       *KeyManager       `protobuf:"bytes,15,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"`
 	IdentityProvider *IdentityProvider `protobuf:"bytes,16,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"`
+	Slot             uint32            `protobuf:"varint,200,opt,name=slot,proto3" json:"slot,omitempty"`                               // tells it from other entries with this ID; the first has 0
+	HoldsRoute       bool              `protobuf:"varint,201,opt,name=holds_route,json=holdsRoute,proto3" json:"holds_route,omitempty"` // gateways keep the API as a disabled one
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -189,6 +191,20 @@ func (x *BinEntry) GetIdentityProvider() *IdentityProvider {
 	return nil
 }
 
+func (x *BinEntry) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *BinEntry) GetHoldsRoute() bool {
+	if x != nil {
+		return x.HoldsRoute
+	}
+	return false
+}
+
 // BinPart is something that was deleted with a record. Each has its own row, since an API can have thousands of subscriptions.
 type BinPart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -312,7 +328,7 @@ var File_fsm_state_bin_proto protoreflect.FileDescriptor
 
 const file_fsm_state_bin_proto_rawDesc = "" +
 	"\n" +
-	"\x13fsm/state/bin.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/apikeys.proto\x1a\x14fsm/state/apis.proto\x1a\x1cfsm/state/applications.proto\x1a\x17fsm/state/clients.proto\x1a\x1afsm/state/federation.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\x1a\x17fsm/state/signals.proto\"\xd9\x04\n" +
+	"\x13fsm/state/bin.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/apikeys.proto\x1a\x14fsm/state/apis.proto\x1a\x1cfsm/state/applications.proto\x1a\x17fsm/state/clients.proto\x1a\x1afsm/state/federation.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\x1a\x17fsm/state/signals.proto\"\x90\x05\n" +
 	"\bBinEntry\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -336,7 +352,10 @@ const file_fsm_state_bin_proto_rawDesc = "" +
 	"\x03api\x18\x0e \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12=\n" +
 	"\vkey_manager\x18\x0f \x01(\v2\x1c.keyraft.state.v1.KeyManagerR\n" +
 	"keyManager\x12O\n" +
-	"\x11identity_provider\x18\x10 \x01(\v2\".keyraft.state.v1.IdentityProviderR\x10identityProvider\"\xb5\x04\n" +
+	"\x11identity_provider\x18\x10 \x01(\v2\".keyraft.state.v1.IdentityProviderR\x10identityProvider\x12\x13\n" +
+	"\x04slot\x18\xc8\x01 \x01(\rR\x04slot\x12 \n" +
+	"\vholds_route\x18\xc9\x01 \x01(\bR\n" +
+	"holdsRoute\"\xb5\x04\n" +
 	"\aBinPart\x122\n" +
 	"\x03key\x18\x01 \x01(\v2 .keyraft.state.v1.ApplicationKeyR\x03key\x120\n" +
 	"\x06client\x18\x02 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x121\n" +

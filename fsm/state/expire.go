@@ -61,7 +61,7 @@ func (b *Batch) expireRow(key []byte, now int64) {
 	case *APIKey:
 		b.DeleteAPIKey(r)
 	case *BinEntry:
-		b.RemoveFromBin(r.GetTenant(), r.GetKind(), r.GetId())
+		b.RemoveFromBin(r)
 	case *Session:
 		b.DeleteSession(r)
 	case *ProviderLogin:

@@ -343,13 +343,23 @@ func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, err
 	return m, keys, err
 }
 
-// API returns a tenant's API definition from the database snapshot that l reads, or nil if there is none.
+// API returns what gateways have of an API in the database snapshot that l reads, or nil. One in the bin is disabled, so that no other
+// API gets its requests.
 func (l *Log) API(tenant, name string) (*API, error) {
-	api, err := liveRowIn(l, &API{}, tableAPIs, tenant, name)
-	if api.GetDeleting() { // gateways hear of a deletion once, before they lose its blocks
-		return nil, nil
+	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
+	if t == nil || t.GetDeletion() != nil {
+		return nil, err
 	}
-	return api, err
+	api, err := rowIn(l, &API{}, tableAPIs, tenant, name)
+	if err != nil {
+		return nil, err
+	}
+	if api != nil && !api.GetDeleting() { // gateways hear of a deletion once, before they lose its blocks
+		return api, nil
+	}
+
+	deleted, err := binEntries(l.rows.Scan, tenant, BinAPI, name)
+	return pickEntry(deleted, 0).AsDisabledAPI(), err
 }
 
 // RolesClaim returns the claim from which a token that is exchanged gets its roles, or "".

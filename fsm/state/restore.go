@@ -120,6 +120,9 @@ func (c *rowCursor) take(key []byte) []byte {
 	return value
 }
 
+// Row returns the encoded value of a row, or nil. It reads from disk.
+func (v *View) Row(key []byte) ([]byte, error) { return v.valueAt(key) }
+
 // Row returns the encoded value of a row, or nil. It sees the batch's own writes.
 func (b *Batch) Row(key []byte) []byte {
 	value, _ := b.get(key)

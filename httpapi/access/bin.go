@@ -3,14 +3,18 @@ package access
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,6 +31,7 @@ type Bin struct {
 
 // BinLine is the JSON form of a deleted record. Times are Unix seconds.
 type BinLine struct {
+	Entry     string `json:"entry"`
 	Kind      string `json:"kind"`
 	ID        string `json:"id"`
 	Name      string `json:"name"`
@@ -35,7 +40,37 @@ type BinLine struct {
 	DeletedAt int64  `json:"deleted_at"`
 	DeletedBy string `json:"deleted_by"`
 	ExpiresAt int64  `json:"expires_at,omitempty"`
+	// Opens names the APIs that get requests for a deleted API once that has left the bin.
+	Opens []string `json:"opens,omitempty"`
 }
+
+// entryID returns the ID of an entry, which no record in use and no other entry has.
+func entryID(e *state.BinEntry) string {
+	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%s %d %s", e.GetKind(), e.GetGeneration(), e.GetId()))
+}
+
+// binTarget names an entry. Without a generation, it is the last deleted record with this ID.
+type binTarget struct {
+	kind, id   string
+	generation uint64
+}
+
+// parseEntryID reverses entryID, for an entry of one of these kinds.
+func parseEntryID(text string, kinds ...string) (binTarget, error) {
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	kind, rest, _ := strings.Cut(string(raw), " ")
+	number, id, _ := strings.Cut(rest, " ")
+	generation, _ := strconv.ParseUint(number, 10, 64)
+	if err != nil || generation == 0 || !slices.Contains(kinds, kind) || len(id) > maxBinID || !utf8.ValidString(id) {
+		return binTarget{}, errNoEntry
+	}
+	return binTarget{kind, id, generation}, nil
+}
+
+// maxBinID is more bytes than the ID of any record has.
+const maxBinID = 1024
+
+var errNoEntry = NotFound("the bin has no such entry of yours; it may have been undeleted or purged, so list the bin again")
 
 // List returns a page of the deleted records of these kinds that the caller in ctx may undelete. It reads the query parameters
 // kind, search, limit and cursor.
@@ -52,14 +87,23 @@ func (b Bin) List(ctx context.Context, cursors Cursors, query httpapi.Values, ki
 		Filter: func(e *state.BinEntry) bool { return authz.MayTakeFromBin(ctx, b.View, e) },
 	}
 	found, err := list.QueryPage(b.View, cursors, "bin/"+b.Tenant, query)
-	p := Page[BinLine]{Items: []BinLine{}, Next: found.Next}
-	for _, e := range found.Items {
-		p.Items = append(p.Items, b.lineOf(e))
+	if err != nil {
+		return Page[BinLine]{}, err
 	}
-	return p, err
+
+	p := Page[BinLine]{Items: []BinLine{}, Next: found.Next}
+	routes := accesschange.NewHeldRoutes(b.View, b.Tenant)
+	for _, e := range found.Items {
+		line := b.lineOf(e)
+		if line.Opens, err = routes.ListOpenedBy(e); err != nil {
+			return Page[BinLine]{}, err
+		}
+		p.Items = append(p.Items, line)
+	}
+	return p, nil
 }
 
-func binCursor(e *state.BinEntry) string { return e.GetKind() + "/" + e.GetId() }
+func binCursor(e *state.BinEntry) string { return e.GetKind() + "/" + e.KeyInBin() }
 
 // read runs q on one kind after the other.
 func (b Bin) read(kinds []string, q state.Query) (all []*state.BinEntry, next string, err error) {
@@ -81,7 +125,7 @@ func (b Bin) read(kinds []string, q state.Query) (all []*state.BinEntry, next st
 // lineOf looks the names of people up, because the bin must not keep them when a person is erased.
 func (b Bin) lineOf(e *state.BinEntry) BinLine {
 	line := BinLine{
-		Kind: e.GetKind(), ID: e.GetId(), Name: cmp.Or(e.GetName(), e.GetId()), Owner: e.GetOwner(),
+		Entry: entryID(e), Kind: e.GetKind(), ID: e.GetId(), Name: cmp.Or(e.GetName(), e.GetId()), Owner: e.GetOwner(),
 		DeletedAt: e.GetDeletedAt() / 1000, DeletedBy: e.GetDeletedBy(), ExpiresAt: e.GetExpiresAt(),
 	}
 	if owner, _ := b.View.User(b.Tenant, e.GetOwner()); owner != nil {
@@ -97,16 +141,22 @@ func nounOf(kind string) string {
 	return strings.NewReplacer("-", " ", state.BinAPI, "API").Replace(kind)
 }
 
-// find returns nil if the record is missing, but the request may be a retry, which gets the stored result of its command.
-func (b Bin) find(ctx context.Context, kind, id string) (*state.BinEntry, error) {
-	e, err := b.View.BinEntry(b.Tenant, kind, id)
+// find returns nil if the entry is missing, but the request may be a retry, which gets the stored result of its command.
+func (b Bin) find(ctx context.Context, t binTarget) (*state.BinEntry, error) {
+	e, err := b.View.BinEntryOf(b.Tenant, t.kind, t.id, t.generation)
+	if t.generation != 0 && e.GetGeneration() != t.generation {
+		e = nil
+	}
+
 	switch {
 	case err != nil:
 		return nil, err
 	case e == nil && command.HasKey(ctx), e != nil && authz.MayTakeFromBin(ctx, b.View, e):
 		return e, nil
+	case t.generation != 0:
+		return nil, errNoEntry
 	}
-	return nil, notInBin(ctx, kind)
+	return nil, notInBin(ctx, t.kind)
 }
 
 func notInBin(ctx context.Context, kind string) error {
@@ -116,26 +166,66 @@ func notInBin(ctx context.Context, kind string) error {
 	return NotFound("the bin has no such %s; it was never deleted, or it is purged", nounOf(kind))
 }
 
-// Purge erases a deleted record. If the bin lacks it too, the error says that there is no such record.
+// Purge erases the deleted record with this ID. If the bin lacks it too, the error says that there is no such record.
 func (b Bin) Purge(ctx context.Context, kind, id string) error {
-	err := b.purge(ctx, kind, id)
+	all, err := b.View.BinEntries(b.Tenant, kind, id)
+	if err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(e *state.BinEntry) bool { return !authz.MayTakeFromBin(ctx, b.View, e) })
+	if len(all) > 1 {
+		return ConflictError("conflict", "", "the bin has %d deleted %ss with this ID; list the bin, and purge each by its entry",
+			len(all), nounOf(kind))
+	}
+
+	err = b.purge(ctx, binTarget{kind, id, cmp.Or(all...).GetGeneration()})
 	if problem, _ := httpapi.AsProblem(err); problem.Code == "not_found" || errors.Is(err, command.NotFound) {
 		return NotFound("there is no such %s, and none in the bin", nounOf(kind))
 	}
 	return err
 }
 
-func (b Bin) purge(ctx context.Context, kind, id string) error {
-	e, err := b.find(ctx, kind, id)
+// PurgeEntry erases one entry of these kinds, and never a record in use.
+func (b Bin) PurgeEntry(ctx context.Context, entry string, kinds ...string) error {
+	t, err := parseEntryID(entry, kinds...)
 	if err != nil {
 		return err
 	}
-	return b.Propose.Commit(ctx, &command.Purge{Tenant: b.Tenant, RecordKind: kind, Id: id, Expect: e.GetGeneration()})
+	err = b.purge(ctx, t)
+	if errors.Is(err, command.NotFound) || errors.Is(err, command.Stale) {
+		return errNoEntry
+	}
+	return err
 }
 
-// Undelete brings a deleted record back, disabled. It fails with status 409 if another record is in the way.
-func (b Bin) Undelete(ctx context.Context, kind, id string) error {
-	e, err := b.find(ctx, kind, id)
+func (b Bin) purge(ctx context.Context, t binTarget) error {
+	e, err := b.find(ctx, t)
+	if err != nil {
+		return err
+	}
+	expect := cmp.Or(e.GetGeneration(), t.generation)
+	return b.Propose.Commit(ctx, &command.Purge{Tenant: b.Tenant, RecordKind: t.kind, Id: t.id, Expect: expect})
+}
+
+// FindDeleted returns the entry that Undelete would bring back. It is nil if that is missing, but the request may be a retry.
+func (b Bin) FindDeleted(ctx context.Context, kind, id, entry string) (*state.BinEntry, error) {
+	if entry == "" {
+		return b.find(ctx, binTarget{kind: kind, id: id})
+	}
+	t, err := parseEntryID(entry, kind)
+	if err != nil {
+		return nil, err
+	}
+	if t.id != id {
+		return nil, errNoEntry
+	}
+	return b.find(ctx, t)
+}
+
+// Undelete brings a deleted record back, disabled: that of an entry or, if that is "", the last with this ID. It fails with status 409
+// if another record is in the way.
+func (b Bin) Undelete(ctx context.Context, kind, id, entry string) error {
+	e, err := b.FindDeleted(ctx, kind, id, entry)
 	if err != nil {
 		return err
 	}
@@ -158,10 +248,12 @@ func (b Bin) Undelete(ctx context.Context, kind, id string) error {
 	switch noun := nounOf(kind); {
 	case errors.Is(err, command.NotFound):
 		return notInBin(ctx, kind)
+	case errors.Is(err, command.Stale) && entry != "":
+		return errNoEntry
 	case errors.Is(err, command.Exists) && kind == state.BinUser:
 		return ConflictError("exists", "", "the user has signed in again and has a new account; give that one her roles")
 	case errors.Is(err, command.Exists):
-		return ConflictError("exists", "", "another %s has this name now; purge that one, then undelete this one", noun)
+		return ConflictError("exists", "", "another %s has this name now; delete that one, then undelete this one", noun)
 	case errors.Is(err, command.Conflict):
 		return ConflictError("exists", "", "%s", takenInBin[kind])
 	case errors.Is(err, command.Disabled):
@@ -182,7 +274,7 @@ var takenInBin = map[string]string{
 	state.BinApplication: "another client has the ID of one of the application's keys now; delete that client first",
 	state.BinClient:      "a user has this client's ID as her subject now; create the client under another ID",
 	state.BinUser:        "another user has her username now; rename or delete that one first",
-	state.BinKeyManager:  "another key manager has its issuer now; purge that one, then undelete this one",
+	state.BinKeyManager:  "another key manager has its issuer now; delete that one, then undelete this one",
 }
 
 // explainMissing names the roles and scopes that a deleted record needs, and that are gone.

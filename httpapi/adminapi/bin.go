@@ -14,6 +14,8 @@ import (
 const (
 	// purgeParam makes a deletion erase the record, instead of keeping it in the bin.
 	purgeParam = "purge"
+	// entryParam names the entry of the bin that an undeletion is for.
+	entryParam = "entry"
 	// ignoreBinParam adds a key manager or an identity provider although the bin has one with its issuer.
 	ignoreBinParam = "ignore_bin"
 )
@@ -24,9 +26,18 @@ func (a *api) binEndpoints() []endpoint {
 			method: "GET", path: "/admin/v1/bin", tenanted: true, offersStale: true, apiScope: true,
 			query: []string{"kind", "limit", "cursor", "search"}, serve: a.listBin,
 		},
-		{method: "POST", path: clientsPath + "/{id}/undelete", tenanted: true, idempotent: true, serve: a.undeleteClient},
-		{method: "POST", path: usersPath + "/{id}/undelete", tenanted: true, idempotent: true, serve: a.undeleteUser},
+		{method: "DELETE", path: "/admin/v1/bin/{id}", tenanted: true, idempotent: true, apiScope: true, serve: a.purgeEntry},
+		undeleteEndpoint(clientsPath+"/{id}", a.undeleteClient),
+		undeleteEndpoint(usersPath+"/{id}", a.undeleteUser),
 	}
+}
+
+func undeleteEndpoint(itemPath string, serve func(*request) error) endpoint {
+	return endpoint{method: "POST", path: itemPath + "/undelete", tenanted: true, idempotent: true, query: []string{entryParam}, serve: serve}
+}
+
+func (a *api) purgeEntry(r *request) error {
+	return httpapi.NoContentOr(r.RequestCtx, a.binOf(r).PurgeEntry(r.ctx, httpapi.PathParam(r.RequestCtx, "id"), state.BinKinds()...))
 }
 
 func (a *api) binOf(r *request) access.Bin {
@@ -43,7 +54,7 @@ func (a *api) listBin(r *request) error {
 
 // undeleteAndShow brings a record back, and lets show answer with it.
 func (a *api) undeleteAndShow(r *request, kind, id string, show func(*request) error) error {
-	if err := a.binOf(r).Undelete(r.ctx, kind, id); err != nil {
+	if err := a.binOf(r).Undelete(r.ctx, kind, id, r.query.Get(entryParam)); err != nil {
 		return err
 	}
 	if err := a.refreshView(r); err != nil {
@@ -65,7 +76,7 @@ func (g *collection[T]) handleUndelete(a *api, r *request) error {
 	if err != nil {
 		return err
 	}
-	e, err := r.view.BinEntry(r.tenant, g.binKind, name)
+	e, err := a.binOf(r).FindDeleted(r.ctx, g.binKind, name, r.query.Get(entryParam))
 	if m := e.GetKeyManager(); m != nil {
 		err = a.KeyManagers.CheckTokenRules(r.view, m)
 	}
@@ -73,6 +84,23 @@ func (g *collection[T]) handleUndelete(a *api, r *request) error {
 		return err
 	}
 	return a.undeleteAndShow(r, g.binKind, name, func(r *request) error { return g.handleGet(a, r) })
+}
+
+// findAPIOfGateways returns what gateways have under this name, if the caller sees it: an API in use, or a deleted one as disabled.
+func (r *request) findAPIOfGateways(name string) (*state.API, error) {
+	api, err := r.viewer().FindAPI(name)
+	if err != nil {
+		return nil, err
+	}
+	if api != nil || len(name) > maxNameLength {
+		return api, nil
+	}
+
+	e, err := r.view.BinEntry(r.tenant, state.BinAPI, name)
+	if api = e.AsDisabledAPI(); api != nil && r.viewer().Sees(api) {
+		return api, nil
+	}
+	return nil, err
 }
 
 // purges reports whether a deletion has purgeParam. The handler must have checked its value.

@@ -179,7 +179,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 	}
 
 	if q.API != "" {
-		row, err := r.viewer().FindAPI(q.API)
+		row, err := r.findAPIOfGateways(q.API)
 		if err != nil {
 			return err
 		}

@@ -106,7 +106,7 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	}
 
 	if g.binKind != "" {
-		all = append(all, endpoint{method: "POST", path: itemPath + "/undelete", tenanted: true, idempotent: true, serve: with(g.handleUndelete)})
+		all = append(all, undeleteEndpoint(itemPath, with(g.handleUndelete)))
 	}
 	if g.uses != nil && g.form == nil { // compatibility APIs have no usage endpoint
 		usage := endpoint{

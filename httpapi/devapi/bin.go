@@ -7,13 +7,15 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 )
 
 func (a *api) binEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: "/devportal/v1/bin", query: []string{"kind", "limit", "cursor", "search"}, serve: a.listBin},
-		{method: "POST", path: applicationPath + "/undelete", serve: a.undeleteApplication},
+		{method: "DELETE", path: "/devportal/v1/bin/{id}", serve: a.purgeEntry},
+		{method: "POST", path: applicationPath + "/undelete", query: []string{"entry"}, serve: a.undeleteApplication},
 	}
 }
 
@@ -29,12 +31,20 @@ func (a *api) listBin(r *request) error {
 	return r.writeJSON(fasthttp.StatusOK, p)
 }
 
+func (a *api) purgeEntry(r *request) error {
+	return httpapi.NoContentOr(r.RequestCtx, a.binOf(r).PurgeEntry(r.ctx, httpapi.PathParam(r.RequestCtx, "id"), state.BinApplication))
+}
+
 func (a *api) undeleteApplication(r *request) error {
-	warnings, err := warnOfLostKeys(r)
+	e, err := a.binOf(r).FindDeleted(r.ctx, state.BinApplication, r.applicationID(), r.query.Get("entry"))
 	if err != nil {
 		return err
 	}
-	if err := a.binOf(r).Undelete(r.ctx, state.BinApplication, r.applicationID()); err != nil {
+	warnings, err := warnOfLostKeys(r, e)
+	if err != nil {
+		return err
+	}
+	if err := a.binOf(r).Undelete(r.ctx, state.BinApplication, r.applicationID(), r.query.Get("entry")); err != nil {
 		return err
 	}
 	app, err := a.latestApplication(r)
@@ -44,9 +54,9 @@ func (a *api) undeleteApplication(r *request) error {
 	return a.writeApplication(r, fasthttp.StatusOK, app, warnings...)
 }
 
-// warnOfLostKeys returns a warning for each key that does not come back with the application in the bin.
-func warnOfLostKeys(r *request) (warnings []string, err error) {
-	parts, err := r.view.BinParts(&state.BinEntry{Tenant: r.developer.Tenant, Kind: state.BinApplication, Id: r.applicationID()})
+// warnOfLostKeys returns a warning for each key that does not come back with the application in e, which may be nil.
+func warnOfLostKeys(r *request, e *state.BinEntry) (warnings []string, err error) {
+	parts, err := r.view.BinParts(e)
 	for _, part := range parts {
 		k := part.GetKey()
 		if k == nil || part.GetClient() != nil {

@@ -2409,6 +2409,9 @@ type DeletedRecord struct {
 	// DeletedBy Such as `user ann`, `client deploy` or `token ID`. A user who is gone, or is of another tenant, appears as her ID
 	DeletedBy string `json:"deleted_by"`
 
+	// Entry The ID of this entry, since the bin can hold several records with one ID
+	Entry string `json:"entry"`
+
 	// ExpiresAt When it is purged. Key managers and identity providers stay until somebody purges them
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
 
@@ -2416,6 +2419,9 @@ type DeletedRecord struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
 	Name string `json:"name"`
+
+	// Opens The APIs to which a proxy gives requests for this API once it has left the bin
+	Opens []string `json:"opens,omitzero"`
 
 	// Owner Of an application or an API. A user ID, or `client ` followed by a client ID
 	Owner string `json:"owner,omitzero"`
@@ -6787,7 +6793,7 @@ type ListAPIsParams struct {
 
 // DeleteAPIParams defines parameters for DeleteAPI.
 type DeleteAPIParams struct {
-	// Purge Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin
+	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
 }
 
@@ -6907,7 +6913,7 @@ type ListClientsParams struct {
 
 // DeleteClientParams defines parameters for DeleteClient.
 type DeleteClientParams struct {
-	// Purge Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin
+	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
 }
 
@@ -7071,7 +7077,7 @@ type CreateIdentityProviderParams struct {
 
 // DeleteIdentityProviderParams defines parameters for DeleteIdentityProvider.
 type DeleteIdentityProviderParams struct {
-	// Purge Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin
+	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
 }
 
@@ -7131,7 +7137,7 @@ type DeleteKeyManagerParams struct {
 	// Force Delete the key manager even if it is in use
 	Force bool `form:"force,omitempty" json:"force,omitzero"`
 
-	// Purge Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin
+	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
 }
 
@@ -7550,7 +7556,7 @@ type DeleteUserParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
 	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 
-	// Purge Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin
+	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
 }
 
@@ -7885,6 +7891,13 @@ func ListBin(params *ListBinParams) Call[DeletedRecordList] {
 		setQuery(&req, "search", params.Search)
 	}
 	return Call[DeletedRecordList]{req}
+}
+
+// PurgeBinEntry is DELETE /admin/v1/bin/{id}: Erase a deleted record for good.
+func PurgeBinEntry(id string) Call[struct{}] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "DELETE", Path: "/admin/v1/bin/" + segment0}
+	return Call[struct{}]{req}
 }
 
 // PreviewClaims is POST /admin/v1/claims/preview: Preview how a key manager's rules map a token's claims.

@@ -378,7 +378,7 @@ func (d apiDeveloper) checkInheritedScopes(old, next *state.API) error {
 
 // checkUndeletion refuses an API whose audience, context or scope has become another's since its deletion.
 func (d apiDeveloper) checkUndeletion(c *command.Undelete) error {
-	e, err := d.v.BinEntry(c.GetTenant(), state.BinAPI, c.GetId())
+	e, err := d.v.BinEntryOf(c.GetTenant(), state.BinAPI, c.GetId(), c.GetExpect())
 	if e == nil {
 		return err
 	}

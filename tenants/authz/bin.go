@@ -13,6 +13,7 @@ type binCommand interface {
 	GetTenant() string
 	GetRecordKind() string
 	GetId() string
+	GetExpect() uint64
 }
 
 // effectsInBin holds the effects of undeleting or purging each kind of record: those of its deletion, since it comes back disabled.
@@ -26,7 +27,7 @@ func binEffects(v *state.View, c binCommand) Effect {
 	if !isKnown { // the command is invalid
 		effects = Trust
 	}
-	if e, _ := v.BinEntry(c.GetTenant(), c.GetRecordKind(), c.GetId()); e.GetKeyManager().GetGlobal() {
+	if e, _ := v.BinEntryOf(c.GetTenant(), c.GetRecordKind(), c.GetId(), c.GetExpect()); e.GetKeyManager().GetGlobal() {
 		effects |= Tenants
 	}
 	return effects
@@ -54,7 +55,7 @@ func checkBin(ctx context.Context, view func() *state.View, c command.Command) e
 	if !ok {
 		return nil
 	}
-	e, err := view().BinEntry(named.GetTenant(), named.GetRecordKind(), named.GetId())
+	e, err := view().BinEntryOf(named.GetTenant(), named.GetRecordKind(), named.GetId(), named.GetExpect())
 	if e != nil && !MayTakeFromBin(ctx, view(), e) {
 		return forbid("only whoever has deleted the %s can undelete or purge it", e.GetKind())
 	}

@@ -383,7 +383,7 @@ func TestARecordDoesNotComeBackWhileAnotherHasItsPlace(t *testing.T) {
 	}
 }
 
-func TestTheBinKeepsTheLastRecordOfAName(t *testing.T) {
+func TestAnUndeletionTakesTheLastRecordOfAName(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("apis", object{"name": "bank"})
@@ -392,7 +392,7 @@ func TestTheBinKeepsTheLastRecordOfAName(t *testing.T) {
 	s.Await(204, "DELETE", "/admin/v1/clients/job", nil)
 	second := s.createMachine("job", nil)
 	s.Await(204, "DELETE", "/admin/v1/clients/job", nil)
-	assert.Equal(t, []string{"client job"}, s.listBin("/admin/v1/bin"))
+	assert.Equal(t, []string{"client job", "client job"}, s.listBin("/admin/v1/bin"))
 	s.undelete("/admin/v1/clients/job")
 	second.askOwnToken()
 	first.Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")

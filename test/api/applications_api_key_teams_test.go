@@ -97,7 +97,9 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 
 	token := exchange(200, key, "resource", "urn:prices").Field("access_token")
 	b.Await(204, "DELETE", "/admin/v1/apis/prices", nil)
-	expect("deleted", key, "prices", gateway.UnknownAPI, "")
+	expect("deleted", key, "prices", gateway.APIDisabled, "")
+	b.Await(204, "DELETE", "/admin/v1/apis/prices?purge=true", nil)
+	expect("purged", key, "prices", gateway.UnknownAPI, "")
 	assert.True(t, b.isRevoked(token))
 }
 

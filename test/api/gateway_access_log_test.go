@@ -272,6 +272,6 @@ func TestMetricsNameOnlyTheAPIsThatExist(t *testing.T) {
 		assert.Contains(t, metrics, "keyraft_gateway_"+series+"\n")
 	}
 
-	f.acme.Await(200, "DELETE", "/admin/v1/apis/plain?access_changes=true", nil)
-	testwait.Until(t, "the series of the deleted API to go", func() bool { return !strings.Contains(f.readMetrics(t), `api="plain"`) })
+	f.acme.Await(200, "DELETE", "/admin/v1/apis/plain?access_changes=true&purge=true", nil)
+	testwait.Until(t, "the series of the purged API to go", func() bool { return !strings.Contains(f.readMetrics(t), `api="plain"`) })
 }

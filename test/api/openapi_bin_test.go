@@ -22,5 +22,14 @@ func (h *openAPISuite) checkBin() {
 		}
 		call("POST", at+"/undelete", nil, 200)
 		call("DELETE", at+"?purge=true", nil, 204)
+
+		bin := "/admin/v1/bin"
+		if kind == "application" {
+			bin = "/devportal/v1/bin"
+		}
+		call("DELETE", call("POST", pathOfKind(kind), body, 201).Header.Get("Location"), nil, 204)
+		entry := text(call("GET", bin+"?search=mislaid", nil, 200).JSON["items"].([]any)[0].(object), "entry")
+		call("DELETE", bin+"/"+entry, nil, 204)
+		call("DELETE", bin+"/"+entry, nil, 404)
 	}
 }

@@ -361,6 +361,12 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		name := "listed-in-" + at.id
 		w.mustSend("POST", at.path+"/admin/v1/api-imports", `{"name":"`+name+`","document":"{openapi: 3.1.0, paths: {/a: {get: {}}}}"}`)
 		return pathObject{id: name}
+	case "/admin/v1/bin", "/devportal/v1/bin":
+		records := map[string]string{"/admin/v1/bin": "/admin/v1/apis", "/devportal/v1/bin": "/devportal/v1/applications"}[pattern]
+		id := w.createObject(at, records, records, maker).id
+		deleted := w.send("DELETE", at.path+records+"/"+id, "", "Authorization", "Bearer "+maker.bearer)
+		require.Equal(w.t, http.StatusNoContent, deleted.status, deleted.body)
+		return pathObject{id: text(w.mustSend("GET", at.path+pattern+"?search="+id, "")["items"].([]any)[0].(object), "entry")}
 	case "/admin/v1/lockouts":
 		user := w.createObject(at, "/admin/v1/users", "/admin/v1/users", maker)
 		return pathObject{id: w.mustSend("GET", at.path+"/admin/v1/users/"+user.id, "")["username"].(string)}

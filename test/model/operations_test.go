@@ -60,7 +60,7 @@ var leftOut = map[string]string{
 		replaceIdentityProvider replaceTrustedIssuer deleteRegistration deleteRegistrationDCR wso2Notify wso2DeleteClient
 		wso2RotateSecret wso2ChangeOwner wso2PutKeyManager wso2DeleteKeyManager updateWSO2Application deleteWSO2Application
 		generateWSO2Key mapWSO2Key deleteWSO2Key regenerateWSO2Secret generateWSO2Token createWSO2Subscription deleteWSO2Subscription
-		cleanUpWSO2Key generateWSO2APIKey revokeWSO2APIKey`,
+		cleanUpWSO2Key generateWSO2APIKey revokeWSO2APIKey purgeBinEntry purgeDeletedApplication`,
 
 	"TestEveryWayToEndAccessOnEveryCredential has it, or the credentials that it gives": `createAgent patchAgent deleteAgent stopAgent
 		resumeAgent startChildAgent stopChildAgent accountAgents authorizeDevice authorizeDeviceAlias decideDevice authorizeBackchannel

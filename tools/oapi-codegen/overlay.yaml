@@ -17,6 +17,9 @@ actions:
   - description: These change the type of the answer. A caller sets them in Request.Query, and decodes a DryRunResult.
     target: $.paths.*.*.parameters[?match(@['$ref'], '.*/(DryRun|ListAccessChanges)')]
     remove: true
+  - description: An undeletion seldom needs it. A caller sets it in Request.Query.
+    target: $.paths.*.*.parameters[?match(@['$ref'], '.*/BinEntry')]
+    remove: true
   - target: $.paths.*.*.responses[?match(@['$ref'], '.*/AccessChanged')]
     remove: true
   - description: A merge patch has the same schema as the JSON body.

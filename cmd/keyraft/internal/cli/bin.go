@@ -45,18 +45,47 @@ func newBinCommand(dial dialer) *cobra.Command {
 			}
 			return api.out.printTable(items, []column{
 				{"KIND", "kind", nil}, {"NAME", "name", nil}, {"ID", "id", nil}, {"DELETED", "deleted_at", formatUnixTime},
-				{"BY", "deleted_by", nil}, {"UNTIL", "expires_at", formatUnixTime},
+				{"BY", "deleted_by", nil}, {"UNTIL", "expires_at", formatUnixTime}, {"ENTRY", "entry", nil},
 			}, "no deleted records")
 		}),
 	}
 	list.Flags().StringVar(&kind, "kind", "", "show only one kind: "+strings.Join(state.BinKinds(), ", "))
 	list.Flags().StringVar(&search, "search", "", "show only entries whose name contains this text (case-insensitive)")
 
-	cmd := newParentCommand("bin", "List deleted records, which you can undelete", "  keyraft bin list", list)
+	cmd := newParentCommand("bin", "List deleted records, which you can undelete or purge", "  keyraft bin list", list,
+		newBinPurgeCommand(dial))
 	cmd.Long = `A deleted application, client, user or API stays in the bin for 30 days. A key manager or an
 identity provider stays until it is purged. 'keyraft KIND undelete NAME' brings one back, and
-'keyraft KIND delete NAME --purge' erases it. See docs/operate/undo-a-deletion.md.`
+'keyraft bin purge ENTRY' erases it. See docs/operate/undo-a-deletion.md.`
 	addClientFlags(cmd)
+	return cmd
+}
+
+func newBinPurgeCommand(dial dialer) *cobra.Command {
+	var prompt confirmation
+	cmd := &cobra.Command{
+		Use: "purge ENTRY", Short: "Erase a deleted record for good",
+		Long:    "Erase a deleted record for good. ENTRY is what 'keyraft bin list' shows in that column. No record\nin use changes.",
+		Example: "  keyraft bin purge Y2xpZW50IDQyIGJpbGxpbmc --yes", Args: requireArgs("ENTRY"),
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			if err := prompt.insist(api.io, "This erases the deleted record, and cannot be undone."); err != nil {
+				return err
+			}
+
+			answer, err := api.send(cmd.Context(), admin.PurgeBinEntry(args[0]).Request)
+			if status := admin.StatusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
+				asDeveloper := admin.Request{Method: http.MethodDelete, Path: "/devportal/v1/bin/" + url.PathEscape(args[0])}
+				if own, errOwn := api.send(cmd.Context(), asDeveloper); admin.StatusOf(errOwn) != status {
+					answer, err = own, errOwn
+				}
+			}
+			if err != nil {
+				return err
+			}
+			return api.printResult(answer, "purged "+args[0])
+		}),
+	}
+	prompt.add(cmd)
 	return cmd
 }
 
@@ -65,7 +94,7 @@ func addBinCommands(root *cobra.Command, dial dialer) {
 	for _, kind := range state.BinKinds() {
 		parent := findChild(root, kind)
 		deletion := findChild(parent, "delete")
-		deletion.Flags().Bool(purgeFlag, false, "erase it at once instead of keeping it in the bin; if it is in the bin, erase it there")
+		deletion.Flags().Bool(purgeFlag, false, "erase the one in use instead of keeping it in the bin; if there is none, the one in the bin")
 		_, example, _ := strings.Cut(deletion.Example, " delete ")
 		parent.AddCommand(binKind(kind).newUndeleteCommand(dial, strings.Fields(example)[0]))
 	}
@@ -111,29 +140,33 @@ func (k binKind) deletionOf(id string) admin.Request {
 	}[k]
 }
 
-// findInBin returns the deleted record with the ID in text, or else those with this name. An ID wins, as for other records.
+// findInBin returns the deleted records with the ID in text, or else those with this name. An ID wins, as for other records.
 func (a *api) findInBin(ctx context.Context, k binKind, text string) (found []admin.DeletedRecord, err error) {
 	name := strings.TrimPrefix(text, "@")
+	var named []admin.DeletedRecord
 	err = a.eachItem(ctx, k.listRequest(name), 0, func(item json.RawMessage) bool {
 		var record admin.DeletedRecord
 		_ = json.Unmarshal(item, &record) // what is no record matches nothing
 		if record.ID == text {
-			found = []admin.DeletedRecord{record}
-		} else if record.Name == name || k == state.BinUser && strings.EqualFold(record.Name, name) {
 			found = append(found, record)
+		} else if record.Name == name || k == state.BinUser && strings.EqualFold(record.Name, name) {
+			named = append(named, record)
 		}
-		return record.ID != text
+		return true
 	})
+	if len(found) == 0 {
+		return named, err
+	}
 	return found, err
 }
 
-// resolveInBin returns the ID of the one deleted record that text names, or text itself if there is none, for the server to judge.
+// resolveInBin returns the one ID of the deleted records that text names, or text itself if there is none, for the server to judge.
 func (a *api) resolveInBin(ctx context.Context, k binKind, text string) (string, error) {
 	found, err := a.findInBin(ctx, k, text)
 	switch {
 	case err != nil || len(found) == 0:
 		return text, err
-	case len(found) > 1:
+	case slices.ContainsFunc(found, func(other admin.DeletedRecord) bool { return other.ID != found[0].ID }):
 		return "", fmt.Errorf("%q is ambiguous: the bin has %d %ss of this name; give one of the IDs that 'keyraft bin list' shows",
 			text, len(found), k.noun())
 	}
@@ -141,7 +174,8 @@ func (a *api) resolveInBin(ctx context.Context, k binKind, text string) (string,
 }
 
 func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command {
-	return &cobra.Command{
+	var entry string
+	cmd := &cobra.Command{
 		Use: "undelete NAME", Short: "Bring a deleted " + k.noun() + " back from the bin, disabled",
 		Long: "Bring a deleted " + k.noun() + " back from the bin, by its name or its ID. It comes back disabled,\n" +
 			"and its earlier tokens stay revoked. See docs/operate/undo-a-deletion.md.",
@@ -152,6 +186,9 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 				return err
 			}
 			req := admin.Request{Method: http.MethodPost, Path: k.deletionOf(id).Path + "/undelete"}
+			if entry != "" {
+				req.Query = url.Values{"entry": {entry}}
+			}
 			if k == state.BinAPI { // even a disabled one restricts its audiences
 				if err := api.reviewAccess(cmd.Context(), req, ""); err != nil {
 					return err
@@ -175,6 +212,8 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 			return nil
 		}),
 	}
+	cmd.Flags().StringVar(&entry, "entry", "", "which of several with this ID, as 'keyraft bin list' shows it; by default the last deleted")
+	return cmd
 }
 
 // plainWord matches what a shell needs no quotes for.
@@ -241,9 +280,14 @@ func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Va
 		return err
 	}
 	found, _ := a.findInBin(ctx, k, id) // an agent, for example, is not kept; and the deletion is done even if this fails
-	if len(found) == 1 && found[0].ID == id {
-		a.suggest(cmd, "To undo this: "+k.commandLine(cmd, "undelete", id))
+	if len(found) == 0 || found[0].ID != id {
+		return nil
 	}
+
+	if opens := found[len(found)-1].Opens; len(opens) > 0 {
+		a.io.warn("Gateways refuse its requests while it is in the bin. After that, they go to: " + oneLine(strings.Join(opens, ", ")))
+	}
+	a.suggest(cmd, "To undo this: "+k.commandLine(cmd, "undelete", id))
 	return nil
 }
 

@@ -46,7 +46,7 @@ const Entries = ({ kind }: { kind?: BinKind }) => {
       of={['bin', kind]}
       ask={(page, signal) => listBin(kind, page, signal)}
       search={t('common.search_names')}
-      rowKey={(e) => `${e.kind}/${e.id}`}
+      rowKey={(e) => e.entry}
       empty={t('bin.empty')}
       columns={[
         { head: t('common.name'), cell: (e) => e.name },
@@ -65,9 +65,11 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
   const [, go] = useLocation()
   const { of, record } = homes[entry.kind]
   const path = { id: idOf(entry.id) }
+  const bin = entry.kind === 'application' ? '/devportal/v1/bin/{id}' : '/admin/v1/bin/{id}'
+  const help = t(entry.kind === 'key-manager' ? 'bin.purge_manager_help' : 'bin.purge_help')
   const undelete = useAct(
     async () => {
-      await call('post', `${record}/undelete`, { path })
+      await call('post', `${record}/undelete`, { path, query: { entry: entry.entry } })
       go(kinds[of].page(entry.id)) // where it can be checked and enabled
     },
     ['everything'],
@@ -90,9 +92,9 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
           subtle
           label={t('bin.purge')}
           title={entry.name}
-          text={t(entry.kind === 'key-manager' ? 'bin.purge_manager_help' : 'bin.purge_help')}
+          text={entry.opens ? `${help} ${t('bin.purge_opens', { apis: entry.opens.join(', ') })}` : help}
           changes={['bin']}
-          act={() => call('delete', record, { path, query: { purge: true } })}
+          act={() => call('delete', bin, { path: { id: entry.entry } })}
         />
       </Group>
       <Failure error={undelete.error} />

@@ -20,6 +20,7 @@ export const bin = {
   'bin.undeleted': 'Der Eintrag ist zurück. Prüfen und aktivieren Sie ihn.',
   'bin.purge': 'Endgültig löschen',
   'bin.purge_help': 'Der Eintrag lässt sich danach nicht mehr wiederherstellen.',
+  'bin.purge_opens': 'Gateways leiten seine Anfragen danach weiter an: {apis}.',
   'bin.purge_manager_help':
     'Der Key-Manager lässt sich danach nicht mehr wiederherstellen. Wenn Sie seinen Server wieder hinzufügen, können dort widerrufene Tokens wieder gelten.',
   'bin.can_undo': 'Sie können den Eintrag aus dem Papierkorb zurückholen.',

@@ -1,0 +1,221 @@
+package api
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+// listEntries returns the IDs of the bin's entries of one kind.
+func (c *Client) listEntries(kind string) (entries []string) {
+	c.t.Helper()
+	for _, item := range c.Await(200, "GET", "/admin/v1/bin?kind="+kind, nil).JSON["items"].([]any) {
+		entries = append(entries, text(item.(object), "entry"))
+	}
+	return entries
+}
+
+func TestPurgingAnEntryNeverTouchesARecordInUse(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	paths := s.createOneOfEachKind(t)
+	stale := map[string]string{}
+	for kind, at := range paths {
+		s.Await(204, "DELETE", at, nil)
+		stale[kind] = s.listEntries(kind)[0]
+
+		s.undelete(at) // by a colleague
+		s.Expect(404, "DELETE", "/admin/v1/bin/"+stale[kind], nil)
+		s.Expect(200, "GET", at, nil)
+
+		s.Await(204, "DELETE", at, nil)
+		s.Expect(404, "DELETE", "/admin/v1/bin/"+stale[kind], nil)
+		s.Expect(404, "POST", at+"/undelete?entry="+stale[kind], nil)
+		require.Len(t, s.listEntries(kind), 1, kind)
+	}
+
+	s.create("apis", object{"name": "it"})
+	s.create("clients", object{"client_id": "it"})
+	for _, kind := range []string{"api", "client"} {
+		s.Expect(204, "DELETE", "/admin/v1/bin/"+s.listEntries(kind)[0], nil)
+		s.Expect(200, "GET", paths[kind], nil)
+		assert.Empty(t, s.listEntries(kind))
+	}
+	s.Expect(404, "DELETE", "/devportal/v1/bin/"+s.listEntries("user")[0], nil)
+	s.Expect(404, "DELETE", "/admin/v1/bin/it", nil)
+}
+
+func TestNoDeletionPushesAnotherEntryOut(t *testing.T) {
+	t.Parallel()
+	const billing = "/admin/v1/clients/billing"
+	s := newFixture(t)
+	var clients []*Client
+	for range 3 {
+		clients = append(clients, s.createMachine("billing", object{}))
+		s.Await(204, "DELETE", billing, nil)
+	}
+	entries := s.listEntries("client")
+	require.Len(t, entries, 3)
+	next := s.Expect(200, "GET", "/admin/v1/bin?limit=2", nil).Field("next_cursor")
+	assert.Equal(t, []string{"client billing"}, s.listBin("/admin/v1/bin?limit=2&cursor="+next))
+	s.Expect(409, "DELETE", billing+"?purge=true", nil)
+
+	for _, step := range []struct {
+		query string
+		want  *Client
+	}{{"?entry=" + entries[0], clients[0]}, {"", clients[2]}, {"", clients[1]}} {
+		s.Await(200, "POST", billing+"/undelete"+step.query, nil)
+		s.Await(200, "PATCH", billing, object{"enabled": true})
+		step.want.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+		s.Await(204, "DELETE", billing+"?purge=true", nil)
+	}
+	assert.Empty(t, s.listEntries("client"))
+}
+
+func TestEachEntryOfAnAPIKeepsItsOwnSubscriptions(t *testing.T) {
+	t.Parallel()
+	const stock = "/admin/v1/apis/stock"
+	s := newFixture(t)
+	for _, client := range []string{"first", "second"} {
+		s.createMachine(client, object{})
+		s.create("apis", object{"name": "stock"})
+		s.create("subscriptions", object{"api": "stock", "client_id": client})
+		s.Await(204, "DELETE", stock, nil)
+	}
+
+	entries := s.listEntries("api")
+	for i, client := range map[int]string{0: "first", 1: "second"} {
+		s.Await(200, "POST", stock+"/undelete?entry="+entries[i], nil)
+		subscriptions := s.Expect(200, "GET", "/admin/v1/subscriptions?api=stock", nil).JSON["items"].([]any)
+		require.Len(t, subscriptions, 1)
+		assert.Equal(t, client, text(subscriptions[0].(object), "client_id"))
+		s.Await(204, "DELETE", stock+"?purge=true", nil)
+	}
+}
+
+func TestADeveloperTakesOnlyHerOwnEntry(t *testing.T) {
+	t.Parallel()
+	const stock = "/admin/v1/apis/stock"
+	s := newFixture(t)
+	ann := s.createAPIDeveloper("ann")
+	s.create("apis", object{"name": "stock"})
+	s.Await(204, "DELETE", stock, nil)
+	s.create("apis", object{"name": "stock", "owner": s.userID("ann")})
+	ann.Await(204, "DELETE", stock, nil)
+	entries := s.listEntries("api")
+
+	ann.Expect(404, "POST", stock+"/undelete?entry="+entries[0], nil)
+	ann.Expect(404, "DELETE", "/admin/v1/bin/"+entries[0], nil)
+	ann.Expect(204, "DELETE", "/admin/v1/bin/"+entries[1], nil)
+	assert.Equal(t, entries[:1], s.listEntries("api"))
+}
+
+// getAtHost is getCurrent for a request with this Host header.
+func (s *fixture) getAtHost(proxy *Client, host, path string) string {
+	s.t.Helper()
+	s.awaitTenantReceipt()
+	request := proxy.NewRequest("GET", path, nil)
+	request.Host = host
+	got, err := proxy.Do(request)
+	require.NoError(s.t, err)
+	if got.Status != http.StatusOK {
+		return got.Header.Get("X-Keyraft-Reason")
+	}
+	return got.Body
+}
+
+func TestAnAPIInTheBinKeepsItsRequestsFromOthers(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	flags := func() map[string]string {
+		return map[string]string{"proxy-listen": "127.0.0.1:0", "allow-backend": "http://127.0.0.1:*"}
+	}
+	proxy := s.runGateway(flags())["proxy_listen"]
+	publish := func(name, host string) {
+		s.create("apis", object{
+			"name": name, "context": "/v1", "address": "https://" + host + "/v1", "backend": startBackend(t, name),
+			"operations": []object{{"path": "/*", "public": true}},
+		})
+	}
+	publish("pay", "pay.example")
+	publish("blog", "blog.example")
+	require.Equal(t, "pay /v1/x ", s.getAtHost(proxy, "pay.example", "/v1/x"))
+
+	bearer := "Bearer " + ownToken(s.createMachine("shop", object{}), "")
+	s.Await(204, "DELETE", "/admin/v1/apis/pay", nil)
+	for _, at := range []*Client{proxy, s.runGateway(flags())["proxy_listen"]} {
+		assert.Equal(t, "api_disabled", s.getAtHost(at.As(bearer), "pay.example", "/v1/x"))
+		assert.Equal(t, "blog /v1/x ", s.getAtHost(at, "blog.example", "/v1/x"))
+	}
+	findOpens := func() any {
+		return s.Expect(200, "GET", "/admin/v1/bin", nil).JSON["items"].([]any)[0].(object)["opens"]
+	}
+	assert.Equal(t, []any{"blog"}, findOpens())
+
+	publish("pay2", "pay.example")
+	assert.Equal(t, "pay2 /v1/x ", s.getAtHost(proxy, "pay.example", "/v1/x"))
+	assert.Nil(t, findOpens())
+
+	s.Await(204, "DELETE", "/admin/v1/apis/pay2?purge=true", nil)
+	s.Await(204, "DELETE", "/admin/v1/bin/"+s.listEntries("api")[0], nil)
+	assert.Equal(t, "blog /v1/x ", s.getAtHost(proxy, "pay.example", "/v1/x"))
+}
+
+func TestARestoreLosesNoRecordThatTheBackupsBinHeld(t *testing.T) {
+	t.Parallel()
+	for name, leave := range map[string]func(s *fixture, at string){
+		"undeleted":     func(s *fixture, at string) { s.undelete(at) },
+		"purged":        func(s *fixture, at string) { s.Await(204, "DELETE", at+"?purge=true", nil) },
+		"deleted again": func(s *fixture, at string) { s.undelete(at); s.Await(204, "DELETE", at, nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newFixture(t)
+			paths := s.createOneOfEachKind(t)
+			for _, at := range paths {
+				s.Await(204, "DELETE", at, nil)
+			}
+			held, backup := s.listBin("/admin/v1/bin"), s.takeBackup()
+			for _, at := range paths {
+				leave(s, at)
+			}
+
+			s.restoreBackup(backup, "")
+			assert.Equal(t, held, s.listBin("/admin/v1/bin"))
+			for _, at := range paths {
+				s.undelete(at)
+			}
+		})
+	}
+}
+
+func TestWhatReturnsToTheBinHasNoReplacedSecret(t *testing.T) {
+	t.Parallel()
+	const billing = "/admin/v1/clients/billing"
+	root := adminOf(t, apitest.StartDev(t))
+	old := root.Await(201, "POST", "/admin/v1/clients", object{"client_id": "billing"}).Field("client_secret")
+	app := root.createApp("Shop", object{})
+	leaked := root.Await(201, "POST", app+"/api-keys", object{"name": "leaked"}).Field("id")
+	root.Await(201, "POST", app+"/api-keys", object{"name": "sound"})
+	root.Await(204, "DELETE", billing, nil)
+	root.Await(204, "DELETE", app, nil)
+	backup := root.takeBackup()
+
+	root.undelete(billing)
+	root.undelete(app)
+	newer := root.Expect(200, "POST", billing+"/secret", `{"keep":0}`).Field("client_secret")
+	require.Less(t, root.Send("DELETE", app+"/api-keys/"+leaked, nil).Status, 300)
+	root.restoreBackup(backup, "")
+	root.undelete(billing)
+	root.undelete(app)
+
+	root.AsClient("billing", newer).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+	root.AsClient("billing", old).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	keys := root.Expect(200, "GET", app+"/api-keys", nil).JSON["items"].([]any)
+	require.Len(t, keys, 1)
+	assert.Equal(t, "sound", text(keys[0].(object), "name"))
+}
