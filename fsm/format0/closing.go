@@ -1,6 +1,7 @@
 package format0
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/url"
@@ -174,7 +175,7 @@ func (c *conversion) keepScopesOfClient(s *state.Subscription, api *state.API) {
 	s.Granted.Limited = true
 	s.Granted.Scopes = had
 	c.note(s.GetTenant(), "the subscription of the client %q to the API %q is limited to the scopes that the client has had there (%s)",
-		id, s.GetApi(), strings.Join(had, " "))
+		id, s.GetApi(), cmp.Or(strings.Join(had, " "), "none"))
 }
 
 func common(a, b []string) []string {

@@ -114,11 +114,11 @@ func TestADeveloperTakesOnlyHerOwnEntry(t *testing.T) {
 	assert.Equal(t, entries[:1], s.listEntries("api"))
 }
 
-// getAtHost is getCurrent for a request with this Host header.
-func (s *fixture) getAtHost(proxy *Client, host, path string) string {
+// getAtHost is getCurrent for /v1/x with this Host header.
+func (s *fixture) getAtHost(proxy *Client, host string) string {
 	s.t.Helper()
 	s.awaitTenantReceipt()
-	request := proxy.NewRequest("GET", path, nil)
+	request := proxy.NewRequest("GET", "/v1/x", nil)
 	request.Host = host
 	got, err := proxy.Do(request)
 	require.NoError(s.t, err)
@@ -143,13 +143,13 @@ func TestAnAPIInTheBinKeepsItsRequestsFromOthers(t *testing.T) {
 	}
 	publish("pay", "pay.example")
 	publish("blog", "blog.example")
-	require.Equal(t, "pay /v1/x ", s.getAtHost(proxy, "pay.example", "/v1/x"))
+	require.Equal(t, "pay /v1/x ", s.getAtHost(proxy, "pay.example"))
 
 	bearer := "Bearer " + ownToken(s.createMachine("shop", object{}), "")
 	s.Await(204, "DELETE", "/admin/v1/apis/pay", nil)
 	for _, at := range []*Client{proxy, s.runGateway(flags())["proxy_listen"]} {
-		assert.Equal(t, "api_disabled", s.getAtHost(at.As(bearer), "pay.example", "/v1/x"))
-		assert.Equal(t, "blog /v1/x ", s.getAtHost(at, "blog.example", "/v1/x"))
+		assert.Equal(t, "api_disabled", s.getAtHost(at.As(bearer), "pay.example"))
+		assert.Equal(t, "blog /v1/x ", s.getAtHost(at, "blog.example"))
 	}
 	findOpens := func() any {
 		return s.Expect(200, "GET", "/admin/v1/bin", nil).JSON["items"].([]any)[0].(object)["opens"]
@@ -157,12 +157,12 @@ func TestAnAPIInTheBinKeepsItsRequestsFromOthers(t *testing.T) {
 	assert.Equal(t, []any{"blog"}, findOpens())
 
 	publish("pay2", "pay.example")
-	assert.Equal(t, "pay2 /v1/x ", s.getAtHost(proxy, "pay.example", "/v1/x"))
+	assert.Equal(t, "pay2 /v1/x ", s.getAtHost(proxy, "pay.example"))
 	assert.Nil(t, findOpens())
 
 	s.Await(204, "DELETE", "/admin/v1/apis/pay2?purge=true", nil)
 	s.Await(204, "DELETE", "/admin/v1/bin/"+s.listEntries("api")[0], nil)
-	assert.Equal(t, "blog /v1/x ", s.getAtHost(proxy, "pay.example", "/v1/x"))
+	assert.Equal(t, "blog /v1/x ", s.getAtHost(proxy, "pay.example"))
 }
 
 func TestARestoreLosesNoRecordThatTheBackupsBinHeld(t *testing.T) {
