@@ -39,7 +39,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 		return reject(r)
 	}
 
-	next = applyDraftRule(old, c)
+	next = s.applyDraftRule(old, c)
 	next.Copying = false
 	next.Deleting = false
 	if s.isAPIBusy(next.GetTenant(), next.GetName()) || s.awaitsBusyAPI(old, next) {

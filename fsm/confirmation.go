@@ -8,8 +8,9 @@ import (
 )
 
 // applyDraftRule returns the API that c stores, with what an administrator must confirm first kept out of force. old may be nil.
-func applyDraftRule(old *state.API, c *command.PutAPI) *state.API {
-	next := c.GetApi()
+func (s step) applyDraftRule(old *state.API, c *command.PutAPI) *state.API {
+	next, rule := c.GetApi(), s.Counters().DraftRule(c.GetHasCredential())
+	isHerOwnChange := false
 	next.Unconfirmed = false
 	next.Draft = nil
 
@@ -20,9 +21,14 @@ func applyDraftRule(old *state.API, c *command.PutAPI) *state.API {
 	case old.GetUnconfirmed(): // nothing of it is in force, so it needs no draft
 		next.Unconfirmed = true
 	case c.GetByDeveloper():
-		next = old.WithDraft(next)
+		next = old.WithDraft(next, rule)
+		isHerOwnChange = true
 	case !c.GetDiscardDraft():
-		next.Draft = old.DraftAfter(next)
+		next.Draft = old.DraftAfter(next, rule)
+	}
+
+	if rule != state.DraftInParts {
+		next.ClosedByDeveloper = old.ListClosedByDeveloper(next, isHerOwnChange)
 	}
 	return next
 }

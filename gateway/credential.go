@@ -188,7 +188,7 @@ func (p *proxy) warnOfDeveloper(api *match.API) {
 		return
 	}
 	if _, isWarned := p.warnedAPIs.LoadOrStore(api.Name, true); !isWarned {
-		p.server.cfg.Logger.Warn("an API developer can call every path below this API's backend with its credential; "+
+		p.server.cfg.Logger.Warn("an API developer can call every path that this API's operations allow with its backend's credential; "+
 			"use one that may do no more than she may", "api", api.Name)
 	}
 }

@@ -290,6 +290,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 		return nil, err
 	}
 	c.Proxy = forwardProxy.ForRequest
+	c.CredentialsFor = describeCredentials(cfg)
 	c.TrustMCPHeaders = cfg.TrustMCPHeaders
 	c.APIKeyHeaders = cfg.APIKeyHeader
 	if c.BackendKeys, c.BackendCertificates, err = loadBackendKeys(cfg.BackendKeyFile); err != nil {

@@ -105,6 +105,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DiscardDraft'
       requestBody:
         required: true
         content:
@@ -256,6 +257,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DiscardDraft'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
       requestBody:
@@ -284,6 +286,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DiscardDraft'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
       requestBody:

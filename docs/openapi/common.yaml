@@ -43,6 +43,7 @@ components:
     Purge: {name: purge, in: query, description: 'Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin', schema: {type: boolean}}
     IgnoreBin: {name: ignore_bin, in: query, description: 'Add it although a deleted one in the bin has its issuer. Otherwise the answer is 409 with the code `in_bin`', schema: {type: boolean}}
     ConfirmLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+    DiscardDraft: {name: discard_draft, in: query, description: "Confirms that an administrator's write may discard the draft of the API's developer. Without it, such a write gets 409 `discards_draft`", schema: {type: boolean}}
   headers:
     Immutable: {required: true, schema: {type: string, pattern: '^public, max-age=[0-9]+, immutable$'}}
     PagePolicy: {description: Blocks content from other origins and forbids framing the page, required: true, schema: {type: string, pattern: "^default-src 'none';"}}
@@ -124,6 +125,7 @@ components:
         head: {type: integer, format: int64, description: The node's current value. Included when a poll is rejected}
         snapshot: {type: string, description: Path of the snapshot to load before the next poll}
         holds: {type: object, additionalProperties: {type: integer}, description: 'Number of objects in the tenant, by kind'}
+        settings: {type: string, description: 'With `discards_draft`: what the draft changes'}
         key_manager: {type: string, description: The key manager where the request failed}
         id: {type: string, description: ID of the affected key. `state` and `step` describe the same key}
         state: {type: string}

@@ -109,6 +109,7 @@ paths:
         - $ref: '#/components/parameters/Also'
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
+        - $ref: '#/components/parameters/CredentialsFor'
         - $ref: '#/components/parameters/Process'
         - $ref: '#/components/parameters/Start'
         - {name: X-Keyraft-Kinds, in: header, description: 'The kinds of revocation that the gateway enforces, separated by commas. The default is `kinds`, or else all', schema: {type: string}}
@@ -148,6 +149,7 @@ paths:
         - $ref: '#/components/parameters/Also'
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
+        - $ref: '#/components/parameters/CredentialsFor'
       responses:
         '200':
           description: The events after `since`. The server waits up to `wait` for new events
@@ -558,6 +560,7 @@ components:
     Start: {name: X-Keyraft-Start, in: header, description: 'Counts the starts of a process that keeps its ID across restarts. That ID must then be a secret of at least 20 characters', schema: {type: integer, minimum: 1}}
     FailMode: {name: X-Keyraft-Fail-Mode, in: header, description: 'How the gateway behaves when its revocation data is stale. If omitted, receipts assume `open`', schema: {type: string, enum: [closed, open]}}
     Bound: {name: X-Keyraft-Bound-Ms, in: header, description: "Age of the gateway's head, in milliseconds, at which its fail mode applies", schema: {type: integer, minimum: 1}}
+    CredentialsFor: {name: X-Keyraft-Credentials-For, in: header, description: 'The backends to which the gateway gives a credential, separated by spaces: names of APIs in percent-encoding, URLs, or `*`', schema: {type: string, maxLength: 2048}}
   headers:
     Also: {description: The event kinds from `also` that this response includes, schema: {type: string}}
     Age: {description: 'Milliseconds since the leader last confirmed the data of this node, at the time when the request arrived. Add it to the age of your own data', schema: {type: string, pattern: '^[0-9]+$'}}

@@ -229,8 +229,9 @@ type PutAPI struct {
 	ConfirmFor    []uint64                `protobuf:"varint,6,rep,packed,name=confirm_for,json=confirmFor,proto3" json:"confirm_for,omitempty"` // the global key managers for which an operator confirms its audiences and scopes
 	Confirm       bool                    `protobuf:"varint,7,opt,name=confirm,proto3" json:"confirm,omitempty"`                                // an administrator puts it in force, in place of its draft
 	DiscardDraft  bool                    `protobuf:"varint,51,opt,name=discard_draft,json=discardDraft,proto3" json:"discard_draft,omitempty"`
-	Disables      bool                    `protobuf:"varint,52,opt,name=disables,proto3" json:"disables,omitempty"`          // the request asks to disable the API, which may be disabled already
-	Documentation *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"` // if it is missing, the stored one stays
+	Disables      bool                    `protobuf:"varint,52,opt,name=disables,proto3" json:"disables,omitempty"`                                 // the request asks to disable the API, which may be disabled already
+	HasCredential bool                    `protobuf:"varint,240,opt,name=has_credential,json=hasCredential,proto3" json:"has_credential,omitempty"` // with by_developer: a gateway gives its backend a credential
+	Documentation *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"`                        // if it is missing, the stored one stays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,6 +325,13 @@ func (x *PutAPI) GetDiscardDraft() bool {
 func (x *PutAPI) GetDisables() bool {
 	if x != nil {
 		return x.Disables
+	}
+	return false
+}
+
+func (x *PutAPI) GetHasCredential() bool {
+	if x != nil {
+		return x.HasCredential
 	}
 	return false
 }
@@ -484,7 +492,7 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x05purge\x18\x06 \x01(\bR\x05purge:\r\x88\xb5\x18]\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01\"p\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
 	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\x92\x03\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\xba\x03\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
@@ -496,7 +504,8 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"confirmFor\x12\x18\n" +
 	"\aconfirm\x18\a \x01(\bR\aconfirm\x12#\n" +
 	"\rdiscard_draft\x183 \x01(\bR\fdiscardDraft\x12\x1a\n" +
-	"\bdisables\x184 \x01(\bR\bdisables\x12H\n" +
+	"\bdisables\x184 \x01(\bR\bdisables\x12&\n" +
+	"\x0ehas_credential\x18\xf0\x01 \x01(\bR\rhasCredential\x12H\n" +
 	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\t\x88\xb5\x18_\x92\xb5\x18\x01\x05\"\x93\x01\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +

@@ -103,7 +103,7 @@ func (r Rules) CheckWrittenRoute(written *API, byDeveloper, confirms bool) error
 	case !byDeveloper, stored.GetUnconfirmed():
 		return r.CheckRoute(stored, written)
 	}
-	if err := r.CheckRoute(stored, stored.WithDraft(written)); err != nil {
+	if err := r.CheckRoute(stored, stored.WithDraft(written, r.v.Counters().DraftRule(false))); err != nil {
 		return err
 	}
 

@@ -153,10 +153,14 @@ type API struct {
 	Scopes     []string     `protobuf:"bytes,43,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no operation matches; an MCP server always requires all of them
 	// those of its scopes that are assigned_only, sorted; set by the state machine
 	AssignedScopes []string `protobuf:"bytes,44,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"`
+	// the keys of the closed operations that its developer may open again, since she has closed them; set by the state machine
+	ClosedByDeveloper []string `protobuf:"bytes,240,rep,name=closed_by_developer,json=closedByDeveloper,proto3" json:"closed_by_developer,omitempty"`
 	// Which web pages may call it through the gateways' reverse proxy (CORS).
 	AllowedOrigins   []string `protobuf:"bytes,45,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`         // * stands for all; empty: CORS is left to the backend
 	AllowCookies     bool     `protobuf:"varint,46,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`              // pages at a named origin may send cookies
 	ChecksPreflights bool     `protobuf:"varint,221,opt,name=checks_preflights,json=checksPreflights,proto3" json:"checks_preflights,omitempty"` // behind another proxy, a preflight needs a token like any request
+	// of a draft: its allowed_origins wait, since cookies are allowed
+	HoldsOrigins bool `protobuf:"varint,241,opt,name=holds_origins,json=holdsOrigins,proto3" json:"holds_origins,omitempty"`
 	// API keys.
 	KeysOff   bool   `protobuf:"varint,47,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
 	KeyHeader string `protobuf:"bytes,48,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
@@ -527,6 +531,13 @@ func (x *API) GetAssignedScopes() []string {
 	return nil
 }
 
+func (x *API) GetClosedByDeveloper() []string {
+	if x != nil {
+		return x.ClosedByDeveloper
+	}
+	return nil
+}
+
 func (x *API) GetAllowedOrigins() []string {
 	if x != nil {
 		return x.AllowedOrigins
@@ -544,6 +555,13 @@ func (x *API) GetAllowCookies() bool {
 func (x *API) GetChecksPreflights() bool {
 	if x != nil {
 		return x.ChecksPreflights
+	}
+	return false
+}
+
+func (x *API) GetHoldsOrigins() bool {
+	if x != nil {
+		return x.HoldsOrigins
 	}
 	return false
 }
@@ -1747,7 +1765,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xb0\x15\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xa3\x16\n" +
 	"\x03API\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
 	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
@@ -1801,10 +1819,12 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"operations\x18* \x03(\v2\x1b.keyraft.state.v1.OperationB\b\x98\xb5\x18\x02\xe0\xb5\x18\x02R\n" +
 	"operations\x12\x1c\n" +
 	"\x06scopes\x18+ \x03(\tB\x04\xe0\xb5\x18\x02R\x06scopes\x125\n" +
-	"\x0fassigned_scopes\x18, \x03(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\x0eassignedScopes\x121\n" +
+	"\x0fassigned_scopes\x18, \x03(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\x0eassignedScopes\x12A\n" +
+	"\x13closed_by_developer\x18\xf0\x01 \x03(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\x11closedByDeveloper\x121\n" +
 	"\x0fallowed_origins\x18- \x03(\tB\b\x98\xb5\x18\x01\xc0\xb5\x18\x04R\x0eallowedOrigins\x12-\n" +
 	"\rallow_cookies\x18. \x01(\bB\b\x98\xb5\x18\x02\xc0\xb5\x18\x03R\fallowCookies\x122\n" +
-	"\x11checks_preflights\x18\xdd\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\x10checksPreflights\x12#\n" +
+	"\x11checks_preflights\x18\xdd\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\x10checksPreflights\x12.\n" +
+	"\rholds_origins\x18\xf1\x01 \x01(\bB\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\fholdsOrigins\x12#\n" +
 	"\bkeys_off\x18/ \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\akeysOff\x12\x1d\n" +
 	"\n" +
 	"key_header\x180 \x01(\tR\tkeyHeader\x12\x1b\n" +

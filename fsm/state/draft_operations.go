@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// freeOperations returns the operations that are in force once the API's developer has written these. A change waits if it needs a
+// freeOperations is the rule of feature level 1, by which its log is replayed.
+// It returns the operations that are in force once the API's developer has written these. A change waits if it needs a
 // scope that the API lacks, or if a request could become public by it. The path keeps its present rule meanwhile.
 func (a *API) freeOperations(written []*Operation) []*Operation {
 	scopes := a.AllScopes()

@@ -127,24 +127,25 @@ func (x *Gateway) GetGeneration() uint64 {
 // GatewayInstance is a process that may accept tokens, so receipts must account for it (ADR 37). It outlives its
 // gateway's credential.
 type GatewayInstance struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`           // a hash of what identifies the process
-	Gateway       string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"` // "" for an admin token in --dev
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`       // the name that the process gave itself
-	Tenants       []string               `protobuf:"bytes,4,rep,name=tenants,proto3" json:"tenants,omitempty"` // empty: all
-	FailOpen      bool                   `protobuf:"varint,5,opt,name=fail_open,json=failOpen,proto3" json:"fail_open,omitempty"`
-	Bound         int64                  `protobuf:"varint,6,opt,name=bound,proto3" json:"bound,omitempty"` // milliseconds for which it trusts its data
-	Kinds         string                 `protobuf:"bytes,7,opt,name=kinds,proto3" json:"kinds,omitempty"`  // the kinds of revocation that it enforces, separated by commas
-	Addr          string                 `protobuf:"bytes,8,opt,name=addr,proto3" json:"addr,omitempty"`
-	HasProcessId  bool                   `protobuf:"varint,9,opt,name=has_process_id,json=hasProcessId,proto3" json:"has_process_id,omitempty"` // it can be told from a successor with the same name
-	Start         uint64                 `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`                                    // counts its starts under this id
-	Status        string                 `protobuf:"bytes,11,opt,name=status,proto3" json:"status,omitempty"`                                   // InstanceActive and its siblings
-	ExpiresAt     int64                  `protobuf:"varint,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`           // milliseconds; 0 while it may accept tokens
-	SilentSince   int64                  `protobuf:"varint,13,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"`     // milliseconds; set if it is closed, but may go on for tenants in outage mode
-	Linger        int64                  `protobuf:"varint,14,opt,name=linger,proto3" json:"linger,omitempty"`                                  // milliseconds for which an open connection outlives its check; -1: without end
-	Generation    uint64                 `protobuf:"varint,15,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Id             string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`           // a hash of what identifies the process
+	Gateway        string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"` // "" for an admin token in --dev
+	Name           string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`       // the name that the process gave itself
+	Tenants        []string               `protobuf:"bytes,4,rep,name=tenants,proto3" json:"tenants,omitempty"` // empty: all
+	FailOpen       bool                   `protobuf:"varint,5,opt,name=fail_open,json=failOpen,proto3" json:"fail_open,omitempty"`
+	Bound          int64                  `protobuf:"varint,6,opt,name=bound,proto3" json:"bound,omitempty"` // milliseconds for which it trusts its data
+	Kinds          string                 `protobuf:"bytes,7,opt,name=kinds,proto3" json:"kinds,omitempty"`  // the kinds of revocation that it enforces, separated by commas
+	Addr           string                 `protobuf:"bytes,8,opt,name=addr,proto3" json:"addr,omitempty"`
+	HasProcessId   bool                   `protobuf:"varint,9,opt,name=has_process_id,json=hasProcessId,proto3" json:"has_process_id,omitempty"`      // it can be told from a successor with the same name
+	Start          uint64                 `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`                                         // counts its starts under this id
+	Status         string                 `protobuf:"bytes,11,opt,name=status,proto3" json:"status,omitempty"`                                        // InstanceActive and its siblings
+	ExpiresAt      int64                  `protobuf:"varint,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`                // milliseconds; 0 while it may accept tokens
+	SilentSince    int64                  `protobuf:"varint,13,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"`          // milliseconds; set if it is closed, but may go on for tenants in outage mode
+	Linger         int64                  `protobuf:"varint,14,opt,name=linger,proto3" json:"linger,omitempty"`                                       // milliseconds for which an open connection outlives its check; -1: without end
+	CredentialsFor []string               `protobuf:"bytes,240,rep,name=credentials_for,json=credentialsFor,proto3" json:"credentials_for,omitempty"` // see wire.HeaderCredentials
+	Generation     uint64                 `protobuf:"varint,15,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GatewayInstance) Reset() {
@@ -273,6 +274,13 @@ func (x *GatewayInstance) GetLinger() int64 {
 		return x.Linger
 	}
 	return 0
+}
+
+func (x *GatewayInstance) GetCredentialsFor() []string {
+	if x != nil {
+		return x.CredentialsFor
+	}
+	return nil
 }
 
 func (x *GatewayInstance) GetGeneration() uint64 {
@@ -454,7 +462,7 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	"created_at\x18\a \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\b \x01(\x04R\n" +
-	"generation\"\x94\x03\n" +
+	"generation\"\xbe\x03\n" +
 	"\x0fGatewayInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x12\n" +
@@ -471,7 +479,8 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	"\n" +
 	"expires_at\x18\f \x01(\x03R\texpiresAt\x12!\n" +
 	"\fsilent_since\x18\r \x01(\x03R\vsilentSince\x12\x16\n" +
-	"\x06linger\x18\x0e \x01(\x03R\x06linger\x12\x1e\n" +
+	"\x06linger\x18\x0e \x01(\x03R\x06linger\x12(\n" +
+	"\x0fcredentials_for\x18\xf0\x01 \x03(\tR\x0ecredentialsFor\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x0f \x01(\x04R\n" +
 	"generation\"|\n" +

@@ -174,7 +174,9 @@ func (r *request) checkAgain(s *state.API) (*state.API, error) {
 		return proto.CloneOf(s), nil
 	}
 
-	body := apiBodyOf(r.view, s.AsWritten())
+	written := s.AsWritten()
+	body := apiBodyOf(r.view, written)
+	body.lastImport = written.GetLastImport()
 	if err := checkAPI(r, s.GetName(), &body); err != nil {
 		return nil, err
 	}

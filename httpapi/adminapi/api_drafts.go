@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
@@ -17,10 +19,54 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
 const draftDiscarded = "this change discards the draft of the API's developer"
+
+// discardDraftParam confirms an administrator's write that discards a draft.
+const discardDraftParam = "discard_draft"
+
+// checkKeepsDraft refuses an administrator's write of next that would discard the draft of stored unasked. stored may be nil.
+func (r *request) checkKeepsDraft(stored, next *state.API) error {
+	isConfirmed, err := r.boolParam(discardDraftParam)
+	if err != nil {
+		return err
+	}
+
+	rule := r.view.Counters().DraftRule(false)
+	if isConfirmed || rule == state.DraftInParts || !r.caller.IsAdmin() || !stored.LosesDraftBy(next, rule) {
+		return nil
+	}
+
+	settings := nameWaitingChanges(r.view, stored)
+	detail := "this would discard the developer's draft, which changes " + settings + "; to go on anyway, use the option discard_draft"
+	return httpapi.NewProblemWith(fasthttp.StatusConflict, "discards_draft", "", detail, map[string]any{"settings": settings})
+}
+
+// hasBackendCredential reports whether a gateway on record gives a credential to a backend of the API, which may be nil.
+func hasBackendCredential(v *state.View, api *state.API) (bool, error) {
+	if api == nil || v.Counters().Level < 2 {
+		return false, nil
+	}
+
+	isForAPI := func(entry string) bool {
+		address, err := match.ParseBackend(entry)
+		if err != nil {
+			return entry == url.QueryEscape(api.GetName()) || entry == wire.AllBackends
+		}
+		return slices.ContainsFunc([]string{api.GetBackend(), api.GetSandboxBackend()}, func(text string) bool {
+			backend, err := match.ParseBackend(text)
+			return err == nil && match.PatternOf(address).Covers(backend)
+		})
+	}
+	instances, err := v.GatewayInstances()
+	return slices.ContainsFunc(instances, func(i *state.GatewayInstance) bool {
+		servesTenant := len(i.GetTenants()) == 0 || slices.Contains(i.GetTenants(), api.GetTenant())
+		return servesTenant && slices.ContainsFunc(i.GetCredentialsFor(), isForAPI)
+	}), err
+}
 
 // withdrawDraft discards an API's draft, for its developer or an administrator.
 func (a *api) withdrawDraft(r *request) error {
@@ -101,7 +147,11 @@ func describeWaiting(v *state.View, s *state.API) string {
 	if s.GetUnconfirmed() {
 		return "the API admits nobody until an administrator has confirmed it"
 	}
+	return fmt.Sprintf("the change of %s waits for an administrator to confirm it, and is not in force until then", nameWaitingChanges(v, s))
+}
 
+// nameWaitingChanges lists the settings that an API's draft changes.
+func nameWaitingChanges(v *state.View, s *state.API) string {
 	var names []string
 	for _, change := range listWaitingChanges(v, s) {
 		if change.Kind == "operation" {
@@ -109,15 +159,14 @@ func describeWaiting(v *state.View, s *state.API) string {
 		}
 		names = append(names, change.Name)
 	}
-	what := cmp.Or(strings.Join(slices.Compact(names), ", "), "the API")
-	return fmt.Sprintf("the change of %s waits for an administrator to confirm it, and is not in force until then", what)
+	return cmp.Or(strings.Join(slices.Compact(names), ", "), "the API")
 }
 
 // listWaitingChanges returns what a confirmation would put in force. A new API is compared with one that has only its free settings.
 func listWaitingChanges(v *state.View, s *state.API) []apiimport.Change {
 	inForce, written := s, s.AsWritten()
 	if s.GetUnconfirmed() {
-		inForce = (&state.API{Kind: s.GetKind(), EveryKeyManager: true}).WithDraft(s)
+		inForce = (&state.API{Kind: s.GetKind(), EveryKeyManager: true}).WithDraft(s, state.DraftWhole)
 		inForce.ChecksPreflights = true
 		inForce.HidesCaller = true
 		inForce.Kind = ""

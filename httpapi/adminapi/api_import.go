@@ -81,7 +81,7 @@ type apiImport struct {
 func (a *api) apiImportEndpoint() endpoint {
 	return endpoint{
 		method: "POST", path: apiImportsPath, tenanted: true, idempotent: true, apiScope: true,
-		maxBody: maxAPIBody, timeout: time.Minute, serve: a.importAPI,
+		query: []string{discardDraftParam}, maxBody: maxAPIBody, timeout: time.Minute, serve: a.importAPI,
 	}
 }
 
@@ -146,6 +146,10 @@ func (a *api) commitImport(x *apiImport) (err error) {
 		x.report.AccessChanges, err = a.tryCommand(x.request, x.put)
 		return err
 	}
+	if err := x.checkKeepsDraft(x.stored, x.put.GetApi()); err != nil {
+		return err
+	}
+
 	x.report.AccessChanges, err = a.observeAccess(x.request, func() error {
 		ctx, cancel := context.WithTimeout(x.ctx, a.WriteTimeout)
 		defer cancel()
@@ -311,7 +315,7 @@ func (x *apiImport) planAPI() error {
 	}
 
 	record := body.toRecord(x.tenant, x.report.Name)
-	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper}
+	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper, HasCredential: body.hasCredential}
 	x.report.Result = "created"
 	x.report.DryRun = x.in.DryRun
 	x.report.Operations = len(body.Operations)
@@ -375,6 +379,7 @@ func (x *apiImport) noteCopiedBackend(copied, backend string) {
 // noteWhatWaits says what an administrator has to confirm once record is stored.
 func (x *apiImport) noteWhatWaits(record *state.API) {
 	var next *state.API
+	rule := x.view.Counters().DraftRule(x.put.GetHasCredential())
 	switch {
 	case x.stored.GetUnconfirmed(), x.stored == nil && !x.caller.IsAdmin():
 		next = &state.API{Unconfirmed: true}
@@ -382,12 +387,12 @@ func (x *apiImport) noteWhatWaits(record *state.API) {
 		return
 	case x.caller.IsAdmin():
 		next = proto.CloneOf(record)
-		next.Draft = x.stored.DraftAfter(record)
+		next.Draft = x.stored.DraftAfter(record, rule)
 		if next.GetDraft() == nil && x.stored.GetDraft() != nil {
 			x.note(draftDiscarded)
 		}
 	default:
-		next = x.stored.WithDraft(record)
+		next = x.stored.WithDraft(record, rule)
 	}
 
 	if next.AwaitsConfirmation() {

@@ -54,9 +54,10 @@ type apiBody struct {
 	originSettings
 	planSettings
 
-	refs        []*state.KeyManagerRef // KeyManagers, resolved during validation
-	lastImport  *state.APIImport       // taken from the stored API during validation, unless it is set
-	byDeveloper bool                   // set during validation
+	refs          []*state.KeyManagerRef // KeyManagers, resolved during validation
+	lastImport    *state.APIImport       // taken from the stored API during validation, unless it is set
+	byDeveloper   bool                   // set during validation
+	hasCredential bool                   // of a developer's write, see command.PutAPI; set during validation
 
 	documentation *state.APIDocumentation // set during validation; nil keeps the stored one
 
@@ -88,6 +89,7 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var disables, dropsDocument, namesPartners bool
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
+		updateQuery: []string{discardDraftParam},
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
 			dropsDocument = string(sent["openapi"]) == "null"
@@ -114,12 +116,18 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			if err := checkAPI(r, name, in); err != nil {
 				return err
 			}
-			return a.takeDocument(r, name, in)
+			if err := a.takeDocument(r, name, in); err != nil {
+				return err
+			}
+			if r.IsPost() {
+				return nil
+			}
+			return r.checkKeepsDraft(before, in.toRecord(r.tenant, name))
 		},
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
 			return &command.PutAPI{
 				Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper, Disables: disables,
-				Documentation: in.Body.documentation,
+				Documentation: in.Body.documentation, HasCredential: in.Body.hasCredential,
 			}
 		},
 		committed: func(a *api, r *request, name string) error { return a.followAPIWrite(r, name, before) },
@@ -393,7 +401,10 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if in.byDeveloper && stored != nil { // what stays in force beside her free changes must fit too
-		inForce := stored.WithDraft(record)
+		if in.hasCredential, err = hasBackendCredential(r.view, stored); err != nil {
+			return err
+		}
+		inForce := stored.WithDraft(record, r.view.Counters().DraftRule(in.hasCredential))
 		inForce.Draft = nil
 		if err := r.checkAPISize(&command.PutAPI{Api: inForce}); err != nil {
 			return err

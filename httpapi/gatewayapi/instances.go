@@ -87,6 +87,9 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	}
 
 	record := q.describe(who, addr)
+	if v.Counters().Level >= 2 && !who.revocationsOnly {
+		record.CredentialsFor = q.credentialsFor
+	}
 	if who.revocationsOnly && (record.GetFailOpen() || q.bound > maxFeedBound) {
 		return nil, badRequest("", "with a credential for revocations only, send %s: closed and a %s of at most %d; or follow %s",
 			wire.HeaderFailMode, wire.HeaderBound, maxFeedBound.Milliseconds(), feedPath)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
 
@@ -31,6 +32,8 @@ type pollRequest struct {
 	declared   bool // the gateway declared its fail mode
 	bound      time.Duration
 	linger     int64 // see wire.Confirmation.LingerMS
+
+	credentialsFor []string // see wire.HeaderCredentials
 }
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.
@@ -72,6 +75,12 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if q.process, err = readProcess(c, values.Get("instance")); err != nil {
 		return nil, err
 	}
+	credentials := c.Request.Header.Peek(wire.HeaderCredentials)
+	if len(credentials) > wire.MaxCredentialsHeader || !utf8.Valid(credentials) {
+		return nil, badRequest("", "%s may have %d bytes of text; send * instead", wire.HeaderCredentials, wire.MaxCredentialsHeader)
+	}
+	q.credentialsFor = strings.Fields(string(credentials))
+
 	accept := c.Request.Header.PeekAll(fasthttp.HeaderAccept)
 	q.proto = len(accept) == 1 && string(accept[0]) == wire.TypeProto || prefersProto(string(bytes.Join(accept, []byte(","))))
 	return q, q.parseFailMode(string(c.Request.Header.Peek(wire.HeaderFailMode)), string(c.Request.Header.Peek(wire.HeaderBound)))

@@ -43,6 +43,8 @@ type client struct {
 	probeLimit   time.Duration
 	failMode     string
 	maxStaleness string // Config.MaxStaleness in milliseconds
+
+	credentialsFor string // Config.CredentialsFor
 }
 
 func newClient(cfg *Config, process *process) (*client, error) {
@@ -78,6 +80,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 		},
 		credential: cred, instance: cfg.Instance, process: process, probeLimit: cfg.pace.limit,
 		failMode: string(cfg.FailMode), maxStaleness: strconv.FormatInt(cfg.MaxStaleness.Milliseconds(), 10),
+		credentialsFor: cfg.CredentialsFor,
 	}, nil
 }
 
@@ -123,6 +126,9 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		req.Header.Set(wire.HeaderKinds, wire.RevocationKinds)
 		req.Header.Set(wire.HeaderFailMode, c.failMode)
 		req.Header.Set(wire.HeaderBound, c.maxStaleness)
+		if c.credentialsFor != "" {
+			req.Header.Set(wire.HeaderCredentials, c.credentialsFor)
+		}
 
 		resp, err := c.http.Do(req.WithContext(ctx))
 		if err != nil {

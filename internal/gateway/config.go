@@ -54,6 +54,9 @@ type Config struct {
 	// API accept JWTs of all those tenants. Check Identity.Tenant in that case.
 	Tenant string
 
+	// CredentialsFor is the value of wire.HeaderCredentials, or "".
+	CredentialsFor string
+
 	// FailMode defaults to FailClosed.
 	FailMode FailMode
 	// MaxStaleness is how long after the last sync FailMode takes effect. Default 10 s, minimum 2 s.

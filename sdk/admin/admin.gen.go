@@ -3900,6 +3900,9 @@ type Problem struct {
 	// RetryAfter Seconds to wait before a retry, as requested by the key manager
 	RetryAfter *int `json:"retry_after,omitzero"`
 
+	// Settings With `discards_draft`: what the draft changes
+	Settings string `json:"settings,omitzero"`
+
 	// Snapshot Path of the snapshot to load before the next poll
 	Snapshot string `json:"snapshot,omitzero"`
 	State    string `json:"state,omitzero"`

@@ -136,7 +136,7 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 	require.Equal(t, before, s.getCurrent(proxy, "/orders/5"))
 
 	ann.Expect(200, "PATCH", orders, object{"backend": two})
-	s.Expect(200, "PATCH", orders, object{"sandbox": true, "sandbox_backend": one})
+	s.Expect(200, "PATCH", orders+"?discard_draft=true", object{"sandbox": true, "sandbox_backend": one})
 	assert.Equal(t, before, s.getCurrent(proxy, "/orders/5"), "after an administrator's edit of the other backend")
 	s.Expect(200, "PATCH", orders, object{"backend": one, "sandbox": false, "sandbox_backend": nil})
 

@@ -105,6 +105,10 @@ func fieldEdits() []fieldEdit {
 		{"operations", waits, object{"operations": []object{{"method": "GET", "path": "/{id}", "public": true}}}, nil},
 		{"subscription", waits, object{"subscription": "open"}, nil},
 		{
+			"allowed_origins", waits, object{"allowed_origins": []string{"https://thief.example"}},
+			object{"allow_cookies": true, "allowed_origins": []string{"https://app.example"}},
+		},
+		{
 			"subscription_role", waits, object{"subscription": "open", "subscription_role": nil},
 			object{"subscription": "self_service", "subscription_role": "developer"},
 		},
@@ -195,26 +199,103 @@ func TestEachFieldOfAnAPIWaitsOrIsMarkedFree(t *testing.T) {
 	}
 }
 
-func TestOnlyTheOperationsThatNeedANewScopeWait(t *testing.T) {
+func TestOperationsWaitWhole(t *testing.T) {
 	t.Parallel()
-	confirmed := []object{needs("GET", "/{id}", "read"), needs("PUT", "/{id}", "read"), needs("GET", "/old")}
+	confirmed := operationsOf("GET /invoices/{id} read, GET /old read")
 	s, ann := newDraftFixture(t, object{"operations": confirmed})
-	inForce := func() any { return s.Expect(200, "GET", draftedAPI, nil).JSON["operations"] }
-	written := []object{confirmed[0], needs("PUT", "/{key}", "write"), needs("GET", "/new"), needs("POST", "/admin/x", "write")}
+	inForce := func() string { return apitest.ToJSON(s.Expect(200, "GET", draftedAPI, nil).JSON["operations"]) }
+	written := operationsOf("GET /invoices/* write, GET /new read")
 
 	ann.Expect(200, "PATCH", draftedAPI, object{"operations": written})
-	assert.JSONEq(t, apitest.ToJSON([]object{written[0], needs("PUT", "/{id}", "read"), written[2]}), apitest.ToJSON(inForce()))
+	assert.JSONEq(t, apitest.ToJSON(confirmed), inForce())
+	ann.Expect(204, "DELETE", draftedAPI+"/draft", nil)
+	assert.JSONEq(t, apitest.ToJSON(confirmed), inForce())
 
-	written = append(written, needs("POST", "/*"))
 	ann.Expect(200, "PATCH", draftedAPI, object{"operations": written})
-	assert.Contains(t, inForce(), object{"method": "POST", "path": "/admin/x", "scopes": []any{}, "closed": true}, "or /* would serve it")
-
 	ann.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
 	s.confirmAPIs("orders")
-	assert.JSONEq(t, apitest.ToJSON(written), apitest.ToJSON(inForce()))
+	assert.JSONEq(t, apitest.ToJSON(written), inForce())
+}
 
-	ann.Expect(200, "PATCH", draftedAPI, object{"operations": []object{{"path": "/docs", "public": true}}})
-	assert.Equal(t, []any{object{"path": "/docs", "scopes": []any{}, "closed": true}}, inForce(), "no operations would allow every path")
+// waits reports whether a list of operations waits that the client writes, and withdraws it if so.
+func (c *Client) waits(operations string) bool {
+	_, waits := c.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf(operations)}).JSON["unconfirmed"]
+	c.Expect(204, "DELETE", draftedAPI+"/draft", nil)
+	return waits
+}
+
+func TestADeveloperOpensOnlyWhatSheHasClosed(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	s.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf("* /* read, * /admin/* closed")})
+	for _, written := range []string{"* /* read", "* /* read, * /admin/* read", "* /* read, * /admin/* closed, GET /admin/users read"} {
+		assert.True(t, ann.waits(written), written)
+	}
+
+	assert.False(t, ann.waits("* /* read, * /admin/* closed, * /beta closed"))
+	s.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
+	assert.False(t, ann.waits("* /* read, * /admin/* closed"))
+}
+
+func TestOnlyConfirmedOriginsGetCookies(t *testing.T) {
+	t.Parallel()
+	confirmed := []string{"https://a.example", "https://b.example"}
+	s, ann := newDraftFixture(t, object{"allow_cookies": true, "allowed_origins": confirmed})
+	for _, origins := range [][]string{{"https://a.example", "https://thief.example"}, {}} {
+		ann.Expect(200, "PATCH", draftedAPI, object{"allowed_origins": origins})
+		ann.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
+		assert.Equal(t, confirmed, s.storedAPI("orders").GetAllowedOrigins())
+		assert.Len(t, s.waitingChanges("orders"), 1)
+		ann.Expect(204, "DELETE", draftedAPI+"/draft", nil)
+	}
+
+	assert.NotContains(t, ann.Expect(200, "PATCH", draftedAPI, object{"allowed_origins": confirmed[:1]}).JSON, "unconfirmed")
+}
+
+func TestAWiderListWaitsWhereAGatewayGivesTheBackendACredential(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{"subscription": "open"})
+	assert.False(t, ann.waits("GET /{id} read, GET /reports/* read"))
+
+	s.runGateway(map[string]string{
+		"proxy-listen": "127.0.0.1:0", "backend": "orders=" + startBackend(t, "orders"),
+		"backend-credential-file": "orders=" + s.writeFile("paid"),
+	})
+	testwait.Until(t, "the gateway's record", func() bool {
+		instances, _ := s.node.LocalView().GatewayInstances()
+		return len(instances) > 0
+	})
+	assert.True(t, ann.waits("GET /{id} read, GET /reports/* read, * /* read"))
+	assert.True(t, ann.waits("* /{id} read, GET /reports/* read"))
+	assert.False(t, ann.waits("GET /{id} read"))
+	assert.True(t, ann.waits("GET /{id} read, GET /reports/* read"))
+}
+
+func TestADocumentCanBeImportedAgainAfterItsDraftIsGone(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	ann := s.createAPIDeveloper("ann")
+	document := func(paths string) object {
+		return object{"name": "orders", "document": "{openapi: 3.0.1, info: {title: Orders, version: v1}, " +
+			"servers: [url: 'http://h/orders'], " +
+			"components: {securitySchemes: {o: {type: oauth2, flows: {clientCredentials: {scopes: {read: Read, write: Write}}}}}}, " +
+			"paths: {/a: {get: {security: [o: [read]]}}" + paths + "}}"}
+	}
+	ann.Expect(200, "POST", apiImports, document(""))
+	s.confirmAPIs("orders")
+	wider := document(", /b: {put: {security: [o: [write]]}}")
+
+	for _, discard := range []func(){
+		func() { s.Expect(200, "PATCH", draftedAPI+"?discard_draft=true", object{"keep_host": true}) },
+		func() { ann.Expect(204, "DELETE", draftedAPI+"/draft", nil) },
+		func() { s.confirmAPIs("orders") },
+	} {
+		assert.Equal(t, "updated", ann.Expect(200, "POST", apiImports, wider).Field("result"))
+		require.NotEmpty(t, s.waitingChanges("orders"))
+		discard()
+	}
+	assert.Len(t, s.storedAPI("orders").GetOperations(), 2)
+	assert.Equal(t, "unchanged", ann.Expect(200, "POST", apiImports, wider).Field("result"))
 }
 
 func TestAnAdministratorsWriteDiscardsADraftOnlyIfItChangesWhatWaits(t *testing.T) {
@@ -232,7 +313,12 @@ func TestAnAdministratorsWriteDiscardsADraftOnlyIfItChangesWhatWaits(t *testing.
 	assert.Equal(t, want, s.waitingChanges("orders"), "a confirmation would undo none of this")
 	assert.Equal(t, "http://one.internal", s.createAPIDeveloper("bob").Expect(200, "GET", draftedAPI, nil).Field("backend"))
 
-	changed := s.Expect(200, "PATCH", draftedAPI, object{"audience": "urn:orders"})
+	refused := s.Expect(409, "PATCH", draftedAPI, object{"audience": "urn:orders"})
+	assert.Equal(t, "discards_draft", refused.Field("code"))
+	assert.Equal(t, "address, backend", refused.Field("settings"))
+	assert.Equal(t, want, s.waitingChanges("orders"))
+
+	changed := s.Expect(200, "PATCH", draftedAPI+"?discard_draft=true", object{"audience": "urn:orders"})
 	assert.Contains(t, changed.Body, "discards the draft")
 	assert.Equal(t, []string{"urn:orders"}, s.storedAPI("orders").GetAudience())
 	assert.Equal(t, "http://one.internal", ann.Expect(200, "GET", draftedAPI, nil).Field("backend"))
@@ -381,6 +467,7 @@ func TestADeveloperMakesNoRequestPublicByHerself(t *testing.T) {
 		{items, items + ", GET /items/5/cost public", "GET /items/5/cost"},
 		{items, "GET /items/5/* public", "GET /items/5/cost"},
 		{items, "GET /items/{id}/cost read, GET /items/5/cost write", ""},
+		{"GET /health public, * /* read", "GET /health public", ""},
 	} {
 		s.Expect(204, "DELETE", draftedAPI+"/draft", nil)
 		s.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf(c.before)})
@@ -393,10 +480,8 @@ func TestADeveloperMakesNoRequestPublicByHerself(t *testing.T) {
 	}
 
 	for _, c := range []struct{ before, written string }{
-		{"GET /health public, * /* read", "GET /health public, GET /list read"},
-		{"GET /health public, GET /{id} read, * /health read", "GET /health public, PUT /{id} read"},
-		{"GET /docs/* public, * /* read", "GET /docs/a public, GET /{id} read"},
-		{site + ", POST /list read", site + ", GET /secret closed, GET /news public"},
+		{"GET /health public, * /* read", "GET /health public, * /* read, GET /list read"},
+		{site, site + ", GET /secret closed, POST /list read"},
 		{site, "GET /* public, GET /admin/* closed"},
 		{site, "GET /other read"},
 	} {

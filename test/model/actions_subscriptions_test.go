@@ -106,7 +106,7 @@ func (w *world) settleDraft() {
 	case 1:
 		w.tellChange("an administrator switches the sandbox of %s, which discards its draft", a.name)
 		a.hasSandbox = !a.hasSandbox
-		w.do(w.here().admin, "patchAPI", object{"sandbox": a.hasSandbox}, a.name)
+		w.do(w.here().admin, "patchAPI?discard_draft=true", object{"sandbox": a.hasSandbox}, a.name)
 		a.draft = nil
 	default:
 		w.tellChange("an administrator confirms the draft of %s", a.name)

@@ -20,6 +20,9 @@ actions:
   - description: An undeletion seldom needs it. A caller sets it in Request.Query.
     target: $.paths.*.*.parameters[?match(@['$ref'], '.*/BinEntry')]
     remove: true
+  - description: A caller sets this one in Request.Query too, so that the methods keep their signatures.
+    target: $.paths.*.*.parameters[?match(@['$ref'], '.*/DiscardDraft')]
+    remove: true
   - target: $.paths.*.*.responses[?match(@['$ref'], '.*/AccessChanged')]
     remove: true
   - description: A merge patch has the same schema as the JSON body.

@@ -94,6 +94,14 @@ const (
 	HeaderBound    = "X-Keyraft-Bound-Ms"  // maximum staleness in milliseconds
 )
 
+// HeaderCredentials lists the backends to which a gateway gives a credential, so that a developer's wider operations wait there.
+// Spaces separate its entries: the name of an API in percent-encoding, a URL for the backends at or below it, or AllBackends.
+const (
+	HeaderCredentials    = "X-Keyraft-Credentials-For"
+	AllBackends          = "*"
+	MaxCredentialsHeader = 2048 // bytes
+)
+
 // ParamConfirmed is the query parameter with which a poll confirms fewer events than it has received. A gateway
 // sends it while it is still saving those events, or stopping the streams that they end.
 const ParamConfirmed = "confirmed"

@@ -59,6 +59,7 @@ type Step struct {
 	differs bool     // the object does not match its file after the step, and a note says why
 
 	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
+	discardsDraft bool // it changes an API in a way that discards its developer's draft
 	isCopy        bool // it gives a new version a subscription that the files describe only for its predecessor
 
 	result *stored // the object once the step has written it
@@ -447,6 +448,11 @@ func (p *Plan) CountDeletions() (n int) {
 // PassesOverBin reports whether Rehearse has found that the plan creates anew what the bin has, and so forgets what that has revoked.
 func (p *Plan) PassesOverBin() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.passesOverBin })
+}
+
+// DiscardsDraft reports whether Rehearse has found that the plan discards the draft of an API's developer.
+func (p *Plan) DiscardsDraft() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.discardsDraft })
 }
 
 // ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. With onlyFiles, it leaves out

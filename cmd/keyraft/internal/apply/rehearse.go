@@ -59,6 +59,11 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 			step.passesOverBin = true
 			err = trial.runStep(ctx, &step)
 		}
+		if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "discards_draft" {
+			s.discardsDraft = true // the server's warning says so
+			step.discardsDraft = true
+			err = trial.runStep(ctx, &step)
+		}
 		failed[s.identify()] = err != nil
 
 		refusal, _ := errors.AsType[*Refusal](err)

@@ -119,6 +119,9 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 
 		sent = s.buildPatch(changes, s.send)
 		r = Request{Method: http.MethodPatch, Path: current.path, IfMatch: current.etag}
+		if s.discardsDraft {
+			r.Path += "?discard_draft=true"
+		}
 		if s.kind.name == kindPolicy { // it has no PATCH
 			r.Method = http.MethodPut
 			r.Body = mergePatch(current.members, sent)

@@ -33,6 +33,28 @@ func TestEveryCommandSaysThatAnAPIWaits(t *testing.T) {
 	assert.Equal(t, "/orders", ann.object("api get orders")["context"])
 }
 
+func TestAScriptDiscardsADraftOnlyWithYes(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	ann.line(0, "api create orders --context /orders")
+	root.line(0, "api confirm orders")
+
+	ann.line(0, "api update orders --context /moved")
+	root.line(1, "api update orders --address https://orders.example").says("discard the developer's draft, which changes context", "--yes")
+	assert.Equal(t, "/moved", ann.object("api get orders")["context"])
+	root.line(0, "api update orders --address https://orders.example --yes")
+	assert.Equal(t, "/orders", ann.object("api get orders")["context"])
+
+	ann.line(0, "api update orders --context /moved")
+	const file = "{kind: API, name: orders, spec: {owner: ann, context: /orders, address: 'https://tea.example'}}"
+	root.apply(3, file, "--dry-run").says("discards the draft")
+	root.apply(1, file).says("discards a developer's draft", "--yes")
+	assert.Equal(t, "/moved", ann.object("api get orders")["context"])
+	root.apply(0, file, "--yes")
+	assert.Equal(t, "/orders", ann.object("api get orders")["context"])
+}
+
 func TestAScriptConfirmsOnlyWhatItHasSeen(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)

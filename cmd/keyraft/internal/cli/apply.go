@@ -178,6 +178,9 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	if n := plan.CountDeletions(); n > 0 && a.lacksYes() {
 		return fmt.Errorf("the plan deletes %d of the cluster's objects, so nothing was done; if that is meant, add --yes", n)
 	}
+	if plan.DiscardsDraft() && a.lacksYes() {
+		return errors.New("the plan discards a developer's draft, so nothing was done; confirm or withdraw that, or add --yes")
+	}
 	if plan.OpensSignUp() && a.lacksYes() {
 		return errSignUpNeedsYes
 	}
@@ -240,7 +243,9 @@ func (a *api) asCaller() apply.Caller {
 	return func(ctx context.Context, r apply.Request) (apply.Response, error) {
 		var answer apply.Response
 		var err error
-		answer.Body, err = a.call(ctx, request{method: r.Method, path: r.Path, body: r.Body, ifMatch: r.IfMatch, etag: &answer.ETag})
+		answer.Body, err = a.call(ctx, request{
+			method: r.Method, path: r.Path, body: r.Body, ifMatch: r.IfMatch, etag: &answer.ETag, isOfPlan: true,
+		})
 		if refusal := new(apiError); errors.As(err, &refusal) {
 			err = &apply.Refusal{Status: refusal.status, Code: refusal.code, Field: refusal.field, Text: refusal.text}
 		}

@@ -65,10 +65,33 @@ func addConfirmLockout(root *cobra.Command) {
 // callConfirming repeats a request with the confirmation that the node asks for, if the user has given it.
 func (a *api) callConfirming(ctx context.Context, r request) (json.RawMessage, error) {
 	answer, err := a.callPatiently(ctx, r)
-	if !a.confirmsLockout || codeOf(err) != "locks_you_out" {
+
+	var option string
+	switch code := codeOf(err); {
+	case code == "locks_you_out" && a.confirmsLockout:
+		option = "confirm_lockout"
+	case code == "discards_draft" && !r.isOfPlan:
+		if err := a.confirmDiscarding(r, err); err != nil {
+			return nil, err
+		}
+		option = "discard_draft"
+	default:
 		return answer, err
 	}
+
 	path, query, _ := strings.Cut(r.path, "?")
-	r.path = path + "?" + strings.TrimPrefix(query+"&confirm_lockout=true", "&")
+	r.path = path + "?" + strings.TrimPrefix(query+"&"+option+"=true", "&")
 	return a.callPatiently(ctx, r)
+}
+
+// confirmDiscarding fails unless a write may discard the draft that the node's refusal describes.
+func (a *api) confirmDiscarding(r request, refusal error) error {
+	if isDryRun := a.dryRun != "" || strings.Contains(r.path, "dry_run=true"); isDryRun || a.yes {
+		return nil
+	}
+	consequence, _, _ := strings.Cut(refusal.Error(), "; ")
+	if a.lacksYes() {
+		return fmt.Errorf("%s; nothing was done, so confirm or withdraw the draft first, or add --yes", consequence)
+	}
+	return new(confirmation).confirm(a.io, consequence)
 }

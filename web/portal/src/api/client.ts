@@ -131,6 +131,10 @@ let review: Review | undefined
 /** onWrite registers a callback that runs before each write, and can stop it by throwing. */
 export const onWrite = (check: Review | undefined) => void (review = check)
 
+let askToDiscard: ((refusal: Problem) => Promise<void>) | undefined
+/** onDiscard registers a callback that runs before a write discards a developer's draft, and can stop it by throwing. */
+export const onDiscard = (ask: typeof askToDiscard) => void (askToDiscard = ask)
+
 /** call sends an API request. It throws a Problem on failure. */
 export const call = async <P extends keyof paths, M extends Method>(
   method: M,
@@ -139,21 +143,28 @@ export const call = async <P extends keyof paths, M extends Method>(
 ): Promise<Answer<Operation<P, M>>> => {
   if (method !== 'get') await review?.(method, path, o as Parameters<Review>[2])
   const params = (o.path ?? {}) as Record<string, string>
-  let at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => segmentOf(params[name] ?? ''))
+  const at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => segmentOf(params[name] ?? ''))
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries((o.query ?? {}) as Record<string, unknown>)) {
     if (value !== undefined && value !== '' && value !== null) query.set(name, String(value))
   }
-  if (query.size) at += `?${query}`
   const headers: Record<string, string> = {}
   if (o.body !== undefined) headers['Content-Type'] = method === 'patch' ? 'application/merge-patch+json' : 'application/json'
   if (o.match) headers['If-Match'] = o.match
-  if (method === 'post') headers['Idempotency-Key'] = crypto.randomUUID()
-  const answer = await send(at, {
-    method: method.toUpperCase(),
-    headers,
-    body: o.body === undefined ? undefined : JSON.stringify(o.body),
-    signal: o.signal,
+  const attempt = () => {
+    if (method === 'post') headers['Idempotency-Key'] = crypto.randomUUID()
+    return send(query.size ? `${at}?${query}` : at, {
+      method: method.toUpperCase(),
+      headers,
+      body: o.body === undefined ? undefined : JSON.stringify(o.body),
+      signal: o.signal,
+    })
+  }
+  const answer = await attempt().catch(async (e: unknown) => {
+    if (!(e instanceof Problem) || e.code !== 'discards_draft' || !askToDiscard) throw e
+    if (!query.has('dry_run')) await askToDiscard(e)
+    query.set('discard_draft', 'true')
+    return attempt()
   })
   return (answer.status === 204 || !answer.headers.get('Content-Type')?.includes('json') ? undefined : await answer.json()) as Answer<
     Operation<P, M>

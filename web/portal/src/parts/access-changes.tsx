@@ -1,7 +1,7 @@
 import { Box, List, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useEffect, useRef } from 'react'
-import { call, onWrite } from '../api/client'
+import { call, onDiscard, onWrite } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { builtIn } from './mapping'
@@ -122,7 +122,7 @@ const shutsOut = (method: string, body: unknown) => {
   return (method === 'patch' && enabled === false) || state === 'blocked'
 }
 
-/** LossQuestion asks before any write of the portal by which callers may lose an API. The shell renders it once. */
+/** LossQuestion asks before any write of the portal by which callers may lose an API, or a developer her draft. The shell renders it once. */
 export const LossQuestion = () => {
   const t = useText()
   const { ask, dialog } = useQuestion()
@@ -140,7 +140,14 @@ export const LossQuestion = () => {
         await ask({ title: t('changes.who_gains'), body, label: t('changes.save_and_admit') })
       }
     })
-    return () => onWrite(undefined)
+    onDiscard((refusal) => {
+      const body = <Text size="sm">{t('changes.discards_draft', { settings: String(refusal.members.settings) })}</Text>
+      return ask({ title: t('changes.draft_waits'), body, label: t('changes.save_and_discard') })
+    })
+    return () => {
+      onWrite(undefined)
+      onDiscard(undefined)
+    }
   })
   return dialog
 }
