@@ -537,11 +537,17 @@ func (m *model) setLongest(k *manager, longest int64) {
 	k.longest = longest
 }
 
-// retireSecrets makes room for a client's next secret. At most the current one stays.
+// retireSecrets makes room for a client's next secret. At most the current one stays, for a week.
 func (m *model) retireSecrets(c *client, keepCurrent bool) {
 	m.end(secretOf(c, len(c.secrets)-1))
 	if !keepCurrent {
 		m.end(secretOf(c, len(c.secrets)))
+	}
+	for _, secret := range m.credentials {
+		if secret.kind == clientSecret && secret.client == c {
+			secret.goneAt = min(secret.goneAt, m.now()+7*day)
+			secret.goodUntil = secret.goneAt
+		}
 	}
 }
 
