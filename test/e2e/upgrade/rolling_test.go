@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,7 @@ type rollingUpgrade struct {
 // edge is a running gateway.
 type edge struct {
 	name    string
+	bin     string
 	api     proc.API
 	process *proc.Process
 }
@@ -58,7 +60,7 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	first := u.contents[0]
 	for _, name := range []string{"g1", "g2"} {
 		api, process := u.startGateway(name, u.oldBin, first.Gateway, u.voters...)
-		u.gateways = append(u.gateways, edge{name, api, process})
+		u.gateways = append(u.gateways, edge{name, u.oldBin, api, process})
 	}
 	u.checkDecisions()
 	u.load = startLoad(t, u.voters, []proc.API{u.gateways[0].api, u.gateways[1].api}, first)
@@ -141,7 +143,7 @@ func (u *rollingUpgrade) startOldCluster() {
 func (u *rollingUpgrade) upgradeGateway(i int) {
 	old := u.gateways[i]
 	api, process := u.startGateway(old.name+"-new", u.newBin, u.contents[0].Gateway, u.voters...)
-	u.gateways[i] = edge{old.name, api, process}
+	u.gateways[i] = edge{old.name, u.newBin, api, process}
 	u.load.pause(func() {
 		u.load.gateways[i] = api
 		u.load.checkGateway(old.api)
@@ -156,9 +158,25 @@ func (u *rollingUpgrade) upgradeGateway(i int) {
 func (u *rollingUpgrade) checkDecisions() {
 	for _, g := range u.gateways {
 		for i := range u.contents {
-			u.voters[0].site(u.t).checkCalls(g.api.Base, &u.contents[i])
+			expected := &u.contents[i]
+			if g.bin == u.oldBin && u.oldLevel == 1 && expected.Name == "new" {
+				expected = withOpenAPIRefused(*expected)
+			}
+			u.voters[0].site(u.t).checkCalls(g.api.Base, expected)
 		}
 	}
+}
+
+// withOpenAPIRefused returns what a gateway of format 1 must answer for records of a later level. Their open API leaves out the
+// earlier key manager, whose clients that gateway would admit, so it must refuse the whole API.
+func withOpenAPIRefused(c contents) *contents {
+	c.Calls = slices.Clone(c.Calls)
+	for i, one := range c.Calls {
+		if strings.HasPrefix(one.Path, "/wiki-"+c.Name+"/") {
+			c.Calls[i].Passes, c.Calls[i].Answer = false, "403 api_unsupported"
+		}
+	}
+	return &c
 }
 
 func (u *rollingUpgrade) makeLeader(n *node) {
