@@ -36,6 +36,7 @@ func (r *restore) listEntry(e *state.BinEntry, outcome string) {
 
 // refillBin puts back what has left the bin since the backup, unless it has expired, or stays in use or in a newer entry.
 func (r *restore) refillBin() {
+	var inUse []*state.BinEntry
 	eachChanged(r, func(tenant string, e, _ *state.BinEntry) {
 		if e == nil || !r.continues(tenant) || r.hasInBin(e) || e.GetExpiresAt() != 0 && r.hasExpired(e.GetExpiresAt()) {
 			return
@@ -43,11 +44,15 @@ func (r *restore) refillBin() {
 		key := e.KeyInUse()
 		table := tableOf(e.Record())
 		isSame := func(row []byte) bool { return isSameRecord(e.Record(), r.decode(table, row)) }
-		staysInUse := isSame(r.Row(key)) && !isSame(must(r.backup.Row(key)))
+		if isSame(r.Row(key)) && !isSame(must(r.backup.Row(key))) {
+			inUse = append(inUse, e)
+			return
+		}
+
 		isNewerEntry := func(other *state.BinEntry) bool {
 			return !hasInBin(r.backup, other) && (isSameRecord(e.Record(), other.Record()) || !r.keepsEveryDeletion())
 		}
-		if staysInUse || slices.ContainsFunc(r.BinEntries(tenant, e.GetKind(), e.GetId()), isNewerEntry) {
+		if slices.ContainsFunc(r.BinEntries(tenant, e.GetKind(), e.GetId()), isNewerEntry) {
 			return
 		}
 
@@ -59,6 +64,42 @@ func (r *restore) refillBin() {
 		r.addToBin(e, parts)
 		r.listEntry(e, outcomeReturned)
 	})
+
+	for _, e := range inUse { // last, because a subscription may have to pass to an entry that has just returned
+		r.returnParts(e)
+	}
+}
+
+// returnParts gives a record that stays in use what the backup's bin held of it, since the backup has that nowhere else.
+func (r *restore) returnParts(e *state.BinEntry) {
+	u := undeletion{r.step, e, must(r.backup.BinParts(e))}
+	u.returnSubscriptions()
+
+	clients := []*state.Client{e.GetClient()}
+	for _, p := range u.parts {
+		clients = append(clients, p.GetClient())
+		if account := p.GetProviderAccount(); account != nil {
+			r.ReplaceProviderAccount(nil, account)
+		}
+	}
+	for _, c := range clients {
+		if c != nil && isSameRecord(c, r.Client(c.GetTenant(), c.GetId())) {
+			u.returnToIssuers(c)
+		}
+	}
+}
+
+// staysWithItsApplication reports whether the backup's bin held a client as part of an application that stays in use.
+func (r *restore) staysWithItsApplication(c *state.Client) bool {
+	if c.GetApplication() == "" {
+		return false
+	}
+	app := r.Application(c.GetTenant(), c.GetApplication())
+	if app == nil {
+		return false
+	}
+	_, parts := r.findInBinOf(r.backup, c.GetTenant(), app)
+	return slices.ContainsFunc(parts, func(p *state.BinPart) bool { return isSameRecord(c, p.GetClient()) })
 }
 
 // findNewest returns the running cluster's version of a record that the backup has in its bin, or a nil pointer of its type. It also

@@ -317,7 +317,8 @@ func (r *restore) carriesRestriction(record proto.Message) bool {
 	switch m := record.(type) {
 	case *state.Client:
 		standalone := m.GetSharedBy() == "" && m.GetAgent() == nil // the others cannot be without their original or their owner
-		return standalone && (m.GetDisabled() || r.hasBlock(m.GetTenant(), "", subscription.OfClient(0, m.GetId())))
+		isRestricted := standalone && (m.GetDisabled() || r.hasBlock(m.GetTenant(), "", subscription.OfClient(0, m.GetId())))
+		return isRestricted || r.staysWithItsApplication(m)
 	case *state.API:
 		return m.GetDisabled() || r.hasBlock(m.GetTenant(), m.GetName(), "")
 	case *state.Application:

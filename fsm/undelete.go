@@ -151,12 +151,17 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 	}
 	next.CreatedAt = c.GetCreatedAt()
 	u.PutClient(next)
+	u.returnToIssuers(c)
+	return command.Accepted
+}
+
+// returnToIssuers gives a client its place back in the trusted issuers that named it.
+func (u undeletion) returnToIssuers(c *state.Client) {
 	for _, p := range u.parts {
 		if issuer := u.TrustedIssuer(c.GetTenant(), p.GetTrustedIssuer()); issuer != nil {
 			u.renameInIssuer(issuer, state.DeletedClientID(c.GetId()), c.GetId())
 		}
 	}
-	return command.Accepted
 }
 
 func (u undeletion) undeleteUser(user *state.User) command.Reject {

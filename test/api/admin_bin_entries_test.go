@@ -2,6 +2,8 @@ package api
 
 import (
 	"net/http"
+	"path"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -189,6 +191,42 @@ func TestARestoreLosesNoRecordThatTheBackupsBinHeld(t *testing.T) {
 			for _, at := range paths {
 				s.undelete(at)
 			}
+		})
+	}
+}
+
+func TestWhatStaysInUseAfterARestoreHasItsPartsFromTheBackupsBin(t *testing.T) {
+	t.Parallel()
+	const stock, billing = "/admin/v1/apis/stock", "/admin/v1/clients/billing"
+	for _, deleted := range [][]string{{"api"}, {"client"}, {"application"}, {"client", "application", "api"}} {
+		t.Run(strings.Join(deleted, "+"), func(t *testing.T) {
+			t.Parallel()
+			s := newFixture(t)
+			app := s.createApp("Shop")
+			key := s.As(keyAuth(s.Await(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")).JSON))
+			s.createMachine("billing", object{})
+			s.create("apis", object{"name": "stock"})
+			s.create("subscriptions", object{"api": "stock", "client_id": "billing"})
+			s.create("subscriptions", object{"api": "stock", "application": path.Base(app)})
+
+			paths := map[string]string{"api": stock, "client": billing, "application": app}
+			for _, kind := range deleted {
+				s.Await(204, "DELETE", paths[kind], nil)
+			}
+			backup := s.takeBackup()
+			for _, kind := range deleted {
+				s.Await(200, "POST", paths[kind]+"/undelete", nil)
+			}
+
+			s.restoreBackup(backup, "")
+			assert.Empty(t, s.listBin("/admin/v1/bin"))
+			for _, kind := range deleted {
+				assert.Equal(t, false, s.Await(200, "GET", paths[kind], nil).JSON["enabled"], kind)
+				s.Await(200, "PATCH", paths[kind], object{"enabled": true})
+			}
+			assert.Len(t, s.Expect(200, "GET", "/admin/v1/subscriptions?api=stock", nil).JSON["items"], 2)
+			assert.Len(t, s.Expect(200, "GET", app+"/keys", nil).JSON["items"], 1)
+			key.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 		})
 	}
 }
