@@ -197,6 +197,14 @@ func TestLookupsTellWhoseDeletionItIs(t *testing.T) {
 	assert.ErrorIs(t, CheckStore(newStore(t, nothing, deletion, lookup)), ErrFormat0)
 }
 
+func TestALongerRevocationTellsAnOlderBuild(t *testing.T) {
+	for size, want := range map[int]error{24: nil, olderRevocationSize: command.ErrUnreleased} {
+		var s Survey
+		s.Add(storage.Key(tableRevocations, "t"), make([]byte, size))
+		assert.ErrorIs(t, s.Err(), want, "%d bytes", size)
+	}
+}
+
 func FuzzSurvey(f *testing.F) {
 	f.Add(oldAPI("a").key, oldAPI("a").value)
 	f.Add(storage.Key(tableDeletions, "t"), encode(deletionAPI, encode(apiNormalAudience, "x")))

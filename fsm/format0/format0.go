@@ -17,6 +17,7 @@ var ErrFormat0 = errors.New("a build from before format 1, which stored APIs in 
 
 // The tables that format 0 holds in another form, or that tell it from older data.
 const (
+	tableRevocations   = 0x0b
 	tableAPIs          = 0x24
 	tableSubscriptions = 0x3c
 	tableAudienceRules = 0x4f
@@ -29,6 +30,9 @@ const (
 	tableUsage         = 0x69
 	tableRunningUsage  = 0x6c // only in format 1
 )
+
+// olderRevocationSize is the size of a revocation's row in some builds from before format 0.
+const olderRevocationSize = 40
 
 // changedTables lists the tables whose rows may have another form in format 0.
 var changedTables = []byte{

@@ -81,6 +81,10 @@ func isNumber(value []byte) bool {
 
 // seemsOlder reports whether a row cannot be of format 0 or 1 in a state without lookups.
 func seemsOlder(key, value []byte) bool {
+	if key[0] == tableRevocations {
+		return len(value) == olderRevocationSize
+	}
+
 	table := state.TableByNumber(key[0])
 	if table == nil || table.Record == nil || slices.Contains(changedTables, key[0]) {
 		return key[0] == tableAPIs || key[0] == tableLifetimes
