@@ -160,8 +160,8 @@ func (r *rivals) describe(addr string) string {
 	other := r.byAddr[addr]
 	if other.Member != "" {
 		return fmt.Sprintf("this node has founded a second cluster, and does not serve: the older cluster %s lists it as a member. To rejoin, "+
-			"run 'keyraft operator remove %s' and 'keyraft operator join-token' at %s; then stop this node, move its data folder away, "+
-			"and start it with join instead of bootstrap (docs/operate/repair.md)", other.ClusterID, other.Member, addr)
+			"first stop this node, take bootstrap out of its file, and move its data folder away; then run 'keyraft operator remove %s' "+
+			"and 'keyraft operator join-token' at %s, and start it with join (docs/operate/repair.md)", other.ClusterID, other.Member, addr)
 	}
 
 	advice := "that peer does not serve; move its data folder away and restart it, so that it joins this cluster"
