@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -17,12 +18,12 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// nextLevelEdits turns this build into a made-up next release. The command that writes an ownership record counts
+// nextLevelEdits turns this build into a made-up next release. The command that deletes an ownership record counts
 // as the first new one in it, and an old command has a new rule: it marks the description of the role "marked".
 var nextLevelEdits = []struct{ file, old, next string }{
 	{"fsm/command/level.go", fmt.Sprint("const Level = ", command.Level), fmt.Sprint("const Level = ", command.Level+1)},
 	{"fsm/command/level.go", "}}\n\n// The texts", "}, {kind: 255, field: 1 << 20}}\n\n// The texts"},
-	{"fsm/command/level.go", "ofKind(k Kind) uint64 {\n", "ofKind(k Kind) uint64 {\nif k == KindPutOwnership { k = 255 }\n"},
+	{"fsm/command/level.go", "ofKind(k Kind) uint64 {\n", "ofKind(k Kind) uint64 {\nif k == KindDeleteOwnership { k = 255 }\n"},
 	{"fsm/scopes.go", "\ts.PutRole(next)\n", `
 		if s.Counters().Level >= command.Level && next.GetName() == "marked" {
 			next.Description = "by the next level"
@@ -59,16 +60,17 @@ func buildNextLevel(t *testing.T) string {
 func TestUpgradeToTheNextLevel(t *testing.T) {
 	testsuite.Join(t, "upgrade")
 	u := &rollingUpgrade{machine: newMachine(t), oldBin: testsuite.Keyraft(t), newBin: buildNextLevel(t), newLevel: command.Level + 1}
-	ownership := object{"name": "Role/marked", "owner": "folder"}
+	ownership := "/admin/v1/ownerships/~" + base64.RawURLEncoding.EncodeToString([]byte("Role/marked"))
 	const role = "/admin/v1/roles/marked"
 	u.whileMixed = func(s *site) {
-		refusal := s.Await(409, "POST", "/admin/v1/ownerships", ownership)
+		s.create("/admin/v1/ownerships", object{"name": "Role/marked", "owner": "folder"})
+		refusal := s.Await(409, "DELETE", ownership, nil)
 		assert.Contains(t, refusal.Body, "upgrade every node first")
 		s.create("/admin/v1/roles", object{"name": "marked", "description": "as written"})
 		assert.Equal(t, "as written", s.Await(200, "GET", role, nil).Field("description"))
 	}
 	u.afterwards = func(s *site) {
-		s.create("/admin/v1/ownerships", ownership)
+		s.Await(204, "DELETE", ownership, nil)
 		s.Await(200, "PUT", role, object{"name": "marked", "description": "written again"})
 		assert.Equal(t, "by the next level", s.Await(200, "GET", role, nil).Field("description"))
 	}
