@@ -20,7 +20,7 @@ func (a *API) operationsWait(written []*Operation, hasCredential bool) bool {
 		return o.GetClosed() && (hasCredential || !isHers)
 	}
 	closed := slices.DeleteFunc(slices.Clone(a.GetOperations()), func(o *Operation) bool { return !staysClosed(o) })
-	return mayOpen(closed, before, after) || hasCredential && mayReachMore(before, after)
+	return mayOpen(closed, before, after) || hasCredential && (mayReachMore(before, after) || mayNeedLess(before, after))
 }
 
 func (o *Operation) isPublic() bool { return o.GetPublic() && !o.GetClosed() }
@@ -89,6 +89,71 @@ func mayReachMore(before, after operationIndex) bool {
 		wider := before.findNearest(o)
 		return o.GetPath() != "" && o.isOpen() && (!wider.isOpen() || wider.GetWithoutSlash() && !o.GetWithoutSlash())
 	})
+}
+
+// mayNeedLess reports whether the list after may ask less of some request's token than the list before.
+func mayNeedLess(before, after operationIndex) bool {
+	var restricted, mcpRules []*Operation
+	for _, was := range before {
+		if o := was.operation; o.isOpen() && (o.GetUsersOnly() || len(o.listSufficientScopes()) > 0) {
+			restricted = append(restricted, o)
+			if o.GetPath() == "" {
+				mcpRules = append(mcpRules, o)
+			}
+		}
+	}
+	if slices.ContainsFunc(mcpRules, func(was *Operation) bool { return after.find(was.Key()) == nil }) {
+		return true
+	}
+
+	guards := newPatternSet(restricted, (*Operation).isOpen)
+	return after.has(func(o *Operation) bool {
+		was := before.find(o.Key())
+		switch {
+		case !o.isOpen():
+			return false
+		case was.isOpen() && o.needsLessThan(was):
+			return true
+		case o.GetPath() == "":
+			return was == nil && slices.ContainsFunc(mcpRules, o.needsLessThan)
+		}
+
+		own := patternOf(o)
+		return guards.has(func(guard operationPattern) bool {
+			if !guard.overlaps(own) || !o.needsLessThan(guard.operation) {
+				return false
+			}
+			if after.find(guard.operation.Key()) == nil {
+				return was == nil || !own.precedes(guard)
+			}
+			return was == nil && !guard.precedes(own)
+		})
+	})
+}
+
+// listSufficientScopes returns the sets of scopes of which a token needs one. It is empty if it needs no scope.
+func (o *Operation) listSufficientScopes() (sets [][]string) {
+	if o.GetPath() == "" && len(o.GetScopes()) > 0 { // an MCP rule needs all of its scopes
+		return [][]string{o.GetScopes()}
+	}
+	for _, scope := range o.GetScopes() {
+		sets = append(sets, []string{scope})
+	}
+	return append(sets, o.ListScopeSets()...)
+}
+
+// needsLessThan reports whether some token passes o, but not other.
+func (o *Operation) needsLessThan(other *Operation) bool {
+	if other.GetUsersOnly() && !o.GetUsersOnly() {
+		return true
+	}
+
+	mine, theirs := o.listSufficientScopes(), other.listSufficientScopes()
+	failsOther := func(held []string) bool {
+		held = slices.Sorted(slices.Values(held))
+		return !slices.ContainsFunc(theirs, func(needed []string) bool { return !hasScopeBeyond(needed, held) })
+	}
+	return len(theirs) > 0 && (len(mine) == 0 || slices.ContainsFunc(mine, failsOther))
 }
 
 // ListClosedByDeveloper returns ClosedByDeveloper for next, which replaces the API a. That may be nil. byDeveloper says whether she
