@@ -29,12 +29,32 @@ func (h *HeldRoutes) ListOpenedBy(e *state.BinEntry) (names []string, err error)
 		return nil, nil
 	}
 
+	return listHeldBack(deleted, served), nil
+}
+
+// IsOpenedByNamesake reports whether another API would get requests of an entry if next took its name. Gateways have one API of
+// each name, so only next can keep these from others. It may be nil, if it is not in force at once.
+func (h *HeldRoutes) IsOpenedByNamesake(e *state.BinEntry, next *state.API) (bool, error) {
+	deleted := e.AsDisabledAPI()
+	if mountOf(deleted, false).Backend == nil {
+		return false, nil
+	}
+	if next != nil && next.ExpandedContext() == deleted.ExpandedContext() && next.SharesRouteWith(deleted) {
+		return false, nil
+	}
+
+	served, err := h.inUse.listServed()
+	return len(listHeldBack(deleted, served)) > 0, err
+}
+
+// listHeldBack returns the names of the served APIs from which a deleted one keeps requests.
+func listHeldBack(deleted *state.API, served []*state.API) (names []string) {
 	for _, api := range served {
 		if !api.IsOffline() && (isHeldBack(api, deleted, served, false) || isHeldBack(api, deleted, served, true)) {
 			names = append(names, api.GetName())
 		}
 	}
-	return names, nil
+	return names
 }
 
 // isHeldBack reports whether the deleted API keeps a request of one key type from api, which is among those that are served.

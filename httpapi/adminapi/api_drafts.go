@@ -115,6 +115,9 @@ func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
 		}
 	}
 	r.warnings = append(r.warnings, warnOfRemovedPlans(before, after)...)
+	if before == nil && r.caller.IsAdmin() {
+		r.warnings = append(r.warnings, warnOfHeldRoutes(r.view, after)...)
+	}
 
 	hasNewSubscribers := after.GetCopiedFrom() != before.GetCopiedFrom()
 	if hasNewSubscribers {

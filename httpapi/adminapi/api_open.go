@@ -107,6 +107,8 @@ func (r *request) resolveOpenTo(in *apiBody, before []string) (named []*state.Ke
 	for i, name := range in.OpenTo {
 		m := r.view.KeyManager(r.tenant, name)
 		switch {
+		case name == state.ResidentKeyManager:
+			return nil, invalidField("open_to", "%s is no other server's key manager; leave it out, since its clients need no entry", name)
 		case m.GetId() == 0:
 			return nil, invalidField("open_to", "%q is no other server's key manager; there are: %s", access.SanitizeName(name), r.keyManagerNames())
 		case !isAccepted(name):

@@ -400,6 +400,11 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkAPIScopes(old, record); err != nil {
 		return err
 	}
+	if stored == nil {
+		if err := r.checkNameHoldsNoRoute(record, !in.byDeveloper); err != nil {
+			return err
+		}
+	}
 	if in.byDeveloper && stored != nil { // what stays in force beside her free changes must fit too
 		if in.hasCredential, err = hasBackendCredential(r.view, stored); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -80,6 +81,9 @@ func (g *collection[T]) handleUndelete(a *api, r *request) error {
 	if m := e.GetKeyManager(); m != nil {
 		err = a.KeyManagers.CheckTokenRules(r.view, m)
 	}
+	if e.GetApi() != nil && err == nil {
+		err = r.checkNameHoldsNoRoute(e.GetApi(), true)
+	}
 	if err != nil {
 		return err
 	}
@@ -101,6 +105,43 @@ func (r *request) findAPIOfGateways(name string) (*state.API, error) {
 		return api, nil
 	}
 	return nil, err
+}
+
+// checkNameHoldsNoRoute refuses an API that is not in use yet, if a deleted one of its name would give requests to another API by that.
+// isInForce is false if it has to wait for an administrator.
+func (r *request) checkNameHoldsNoRoute(next *state.API, isInForce bool) error {
+	e, err := r.view.BinEntry(r.tenant, state.BinAPI, next.GetName())
+	if err != nil || e == nil || e.GetApi().GetCreatedAt() == next.GetCreatedAt() {
+		return err
+	}
+	if !isInForce {
+		next = nil
+	}
+
+	opens, err := accesschange.NewHeldRoutes(r.view, r.tenant).IsOpenedByNamesake(e, next)
+	if err != nil || !opens {
+		return err
+	}
+	return conflictError("conflict", "name", "a deleted API of this name keeps its requests from another API, which would get them; "+
+		"choose another name, or undelete that API, or purge it if they may go there")
+}
+
+// warnOfHeldRoutes names the deleted APIs that keep requests from a new one.
+func warnOfHeldRoutes(v *state.View, created *state.API) (warnings []string) {
+	routes := accesschange.NewHeldRoutes(v, created.GetTenant())
+	// The API is stored, so a failed read costs only the warning.
+	_ = v.EachDeletedAPINear(created.GetTenant(), state.RefAPI, created, func(deleted *state.API) error {
+		e, err := v.BinEntry(created.GetTenant(), state.BinAPI, deleted.GetName())
+		if err != nil {
+			return err
+		}
+		opens, err := routes.ListOpenedBy(e)
+		if slices.Contains(opens, created.GetName()) {
+			warnings = append(warnings, "gateways refuse the requests of the deleted API "+e.GetId()+" until you purge it from the bin")
+		}
+		return err
+	})
+	return warnings
 }
 
 // purges reports whether a deletion has purgeParam. The handler must have checked its value.

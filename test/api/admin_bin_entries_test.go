@@ -167,6 +167,29 @@ func TestAnAPIInTheBinKeepsItsRequestsFromOthers(t *testing.T) {
 	assert.Equal(t, "blog /v1/x ", s.getAtHost(proxy, "pay.example"))
 }
 
+func TestTheNameOfADeletedAPIGivesItsRequestsToNoOtherAPI(t *testing.T) {
+	t.Parallel()
+	const apis = "/admin/v1/apis"
+	s := newFixture(t)
+	at := func(name, context string) object {
+		return object{"name": name, "context": context, "backend": "http://backend.example" + context}
+	}
+	s.create("apis", at("adm", "/site/admin"))
+	s.Await(204, "DELETE", apis+"/adm", nil)
+	assert.Contains(t, s.Await(201, "POST", apis, at("site", "/site")).Body, "the deleted API adm until you purge it")
+
+	for _, namesake := range []object{at("adm", "/elsewhere"), {"name": "adm"}} {
+		assert.Contains(t, s.Await(409, "POST", apis, namesake).Body, "keeps its requests from another API")
+	}
+	s.Await(200, "POST", apis+"/adm/undelete", nil)
+	s.Await(204, "DELETE", apis+"/adm", nil)
+	s.create("apis", at("adm", "/site/admin"))
+
+	s.create("apis", at("alone", "/alone"))
+	s.Await(204, "DELETE", apis+"/alone", nil)
+	s.create("apis", at("alone", "/elsewhere"))
+}
+
 func TestARestoreLosesNoRecordThatTheBackupsBinHeld(t *testing.T) {
 	t.Parallel()
 	for name, leave := range map[string]func(s *fixture, at string){
