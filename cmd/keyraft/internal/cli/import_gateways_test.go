@@ -526,6 +526,15 @@ func TestASecondImportReportsARouteThatIsNoLongerPublic(t *testing.T) {
 	expectGaps(t, runMigration(t, o, 1, "kong", writeTempCSV(t, text)), map[string][]string{"kong": {"orders keeps public operations"}})
 }
 
+func TestAnExactPublicRouteIsNotReportedAsTooPublic(t *testing.T) {
+	t.Parallel()
+	const upstream = `upstream: {type: roundrobin, nodes: {"a.example:80": 1}}`
+	text := "routes:\n- {id: r1, uri: /app/reports, " + upstream + "}\n- {id: r2, uri: /app/*, plugins: {key-auth: {}}, " + upstream + "}\n"
+	text += "consumers:\n- {username: shop, plugins: {key-auth: {key: " + gatewayKeys["shop"] + "}}}\n"
+	report := runMigration(t, apitest.StartDev(t).Admin(t), 0, "apisix", writeTempCSV(t, text))
+	assert.NotContains(t, apitest.ToJSON(report), "keeps public operations")
+}
+
 func TestAPluginThatGuardsAccessCannotBeIgnored(t *testing.T) {
 	t.Parallel()
 	for product, plugins := range map[string]string{

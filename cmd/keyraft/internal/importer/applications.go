@@ -173,7 +173,24 @@ func (r *Row) RefuseWithoutAPI(api *Row, here, inExport API) bool {
 
 // ListAPIs returns the tenant's APIs.
 func (m *Importer) ListAPIs(ctx context.Context) ([]API, error) {
-	return listAll[API](ctx, m, collectionOf(KindAPI), url.Values{})
+	type listedAPI struct {
+		API
+		Operations []struct {
+			match.Operation
+			WithoutSlash bool `json:"without_slash"`
+		}
+	}
+	listed, err := listAll[listedAPI](ctx, m, collectionOf(KindAPI), url.Values{})
+
+	var apis []API
+	for _, api := range listed {
+		for _, o := range api.Operations {
+			o.Operation.WithoutSlash = o.WithoutSlash
+			api.API.Operations = append(api.API.Operations, o.Operation)
+		}
+		apis = append(apis, api.API)
+	}
+	return apis, err
 }
 
 // RefuseTakeover refuses the row of a new API that would get requests of one of the tenant's. own lists the contexts of all APIs of
