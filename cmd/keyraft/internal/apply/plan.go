@@ -455,6 +455,12 @@ func (p *Plan) DiscardsDraft() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.discardsDraft })
 }
 
+// EndsRolesByName reports whether the plan takes roles_by_name from a provider or a trusted issuer, as a file does that lacks the member.
+func (p *Plan) EndsRolesByName() bool {
+	ends := func(c Change) bool { return c.Member == "roles_by_name" && c.From == true }
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Action == Update && slices.ContainsFunc(s.Changes, ends) })
+}
+
 // ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. With onlyFiles, it leaves out
 // those in environment variables, which the reviewer of a plan need not have. The error is of type Problems.
 func (p *Plan) ReadSecrets(lookupEnv func(name string) (string, bool), onlyFiles bool) error {

@@ -151,6 +151,20 @@ func (e *applyEnv) listStates(api string) map[string]string {
 	return states
 }
 
+func TestAScriptEndsRolesByNameOnlyWithYes(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	issuer := func(more string) string {
+		const spec = "issuer: 'https://ci.example', jwks_uri: 'https://ci.example/keys', roles_claim: roles"
+		return joinDocuments("{kind: Owner, name: shared}", "{kind: TrustedIssuer, name: ci, spec: {"+spec+more+"}}")
+	}
+	root.apply(0, issuer(", roles_by_name: true"))
+
+	assert.Empty(t, root.apply(1, issuer("")).says("roles_by_name: true", "--yes").writes)
+	root.apply(0, issuer(""), "--yes")
+}
+
 func TestAScriptPrunesOnlyWithYes(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)

@@ -68,6 +68,7 @@ func newBinPurgeCommand(dial dialer) *cobra.Command {
 		Long:    "Erase a deleted record for good. ENTRY is what 'keyraft bin list' shows in that column. No record\nin use changes.",
 		Example: "  keyraft bin purge Y2xpZW50IDQyIGJpbGxpbmc --yes", Args: requireArgs("ENTRY"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			api.warnOfOpenedRoutes(cmd.Context(), args[0])
 			if err := prompt.insist(api.io, "This erases the deleted record, and cannot be undone."); err != nil {
 				return err
 			}
@@ -87,6 +88,19 @@ func newBinPurgeCommand(dial dialer) *cobra.Command {
 	}
 	prompt.add(cmd)
 	return cmd
+}
+
+// warnOfOpenedRoutes names the APIs that get further requests once an entry is purged.
+func (a *api) warnOfOpenedRoutes(ctx context.Context, entry string) {
+	// An application's developer may not list these, and the purge reports any other error.
+	_ = a.eachItem(ctx, binKind(state.BinAPI).listRequest(""), 0, func(item json.RawMessage) bool {
+		var record admin.DeletedRecord
+		_ = json.Unmarshal(item, &record) // what is no record matches nothing
+		if record.Entry == entry && len(record.Opens) > 0 {
+			a.io.warn("Once it is purged, its requests go to: " + oneLine(strings.Join(record.Opens, ", ")))
+		}
+		return record.Entry != entry
+	})
 }
 
 // addBinCommands adds the command undelete, and the flag --purge of delete, for each kind of record that the bin holds.
@@ -245,6 +259,8 @@ func isPurging(cmd *cobra.Command) bool {
 	return purges
 }
 
+const purgeOpensRoutes = "any API around this one gets its requests at once"
+
 // describeUndo returns the end of a deletion's question.
 func describeUndo(cmd *cobra.Command) string {
 	switch {
@@ -253,6 +269,8 @@ func describeUndo(cmd *cobra.Command) string {
 	case cmd.Parent().Name() == state.BinKeyManager:
 		return " With --purge, this cannot be undone, and its revocations and blocks are forgotten: if you add its server again, " +
 			"revoked tokens can pass."
+	case cmd.Parent().Name() == state.BinAPI:
+		return " With --purge, this cannot be undone, and " + purgeOpensRoutes + "."
 	}
 	return " With --purge, this cannot be undone."
 }
@@ -293,6 +311,9 @@ func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Va
 
 // purge sends the deletion req with the option purge. If no record has that ID, it looks for the typed name in the bin.
 func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
+	if a.lacksYes() && k == state.BinAPI {
+		return fmt.Errorf("%s; %w", purgeOpensRoutes, errAlwaysNeedsYes)
+	}
 	if a.lacksYes() {
 		return errAlwaysNeedsYes
 	}

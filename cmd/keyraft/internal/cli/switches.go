@@ -86,10 +86,14 @@ func (a *api) callConfirming(ctx context.Context, r request) (json.RawMessage, e
 
 // confirmDiscarding fails unless a write may discard the draft that the node's refusal describes.
 func (a *api) confirmDiscarding(r request, refusal error) error {
-	if isDryRun := a.dryRun != "" || strings.Contains(r.path, "dry_run=true"); isDryRun || a.yes {
+	if a.yes {
 		return nil
 	}
 	consequence, _, _ := strings.Cut(refusal.Error(), "; ")
+	if a.dryRun != "" || strings.Contains(r.path, "dry_run=true") {
+		a.io.warn("warning: " + consequence) // or the --yes that another consequence asks for would confirm this one unseen
+		return nil
+	}
 	if a.lacksYes() {
 		return fmt.Errorf("%s; nothing was done, so confirm or withdraw the draft first, or add --yes", consequence)
 	}
