@@ -358,9 +358,9 @@ func TestARecordDoesNotComeBackWhileAnotherHasItsPlace(t *testing.T) {
 	}{
 		{"user", "her username", object{"username": "kim"}, object{"username": "Kim"}},
 		{"user", "the user lea has her email address", address("leo"), address("lea")},
-		{"client", "purge that one", object{"client_id": "job"}, object{"client_id": "job"}},
+		{"client", "delete that one", object{"client_id": "job"}, object{"client_id": "job"}},
 		{"application", `has the name \"Shop\"`, object{"name": "Shop"}, object{"name": "Shop"}},
-		{"api", "purge that one", object{"name": "one"}, object{"name": "one"}},
+		{"api", "delete that one", object{"name": "one"}, object{"name": "one"}},
 		{"api", "the API new is served at /x", object{"name": "old", "context": "/x"}, object{"name": "new", "context": "/x"}},
 		{"key-manager", "has its issuer", manager("first", nil), manager("second", nil)},
 		{
