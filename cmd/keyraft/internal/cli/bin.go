@@ -311,8 +311,8 @@ func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Va
 
 // purge sends the deletion req with the option purge. If no record has that ID, it looks for the typed name in the bin.
 func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
-	if a.lacksYes() && k == state.BinAPI {
-		return fmt.Errorf("%s; %w", purgeOpensRoutes, errAlwaysNeedsYes)
+	if k == state.BinAPI && (a.yes || !a.io.Interactive) { // otherwise the question has said it
+		a.io.warn("With --purge, " + purgeOpensRoutes + ".")
 	}
 	if a.lacksYes() {
 		return errAlwaysNeedsYes
