@@ -179,8 +179,8 @@ func TestANodeAppliesNoAPIOfFormat0(t *testing.T) {
 func TestAFolderWithoutChangedRowsOpens(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"67243c64/plain-stopped", "67243c64/plain-killed", "631b82bb/plain-killed"} {
+		// One after the other, because two copies of a node both ask for its former port.
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			commit, folder, _ := strings.Cut(name, "/")
 			r := unpack(t, commit)
 			svc := apitest.NewClient(t, r.start(folder).URL, apitest.BasicAuth("svc", strings.TrimSpace(string(r.read("plain.secret")))))
