@@ -119,6 +119,7 @@ func (m *Meter) chargeStated() {
 	more.Output = min(max(stated.Output-m.charged.Output, 0), left)
 	more.Cached = min(max(stated.Cached-m.charged.Cached, 0), left-more.Output)
 	more.Input = left - more.Output - more.Cached
+	more.CacheWrite = min(max(stated.CacheWrite-m.charged.CacheWrite, 0), more.Input)
 
 	m.charged = m.charged.Plus(more)
 	m.payer.Charge(more, false)

@@ -151,6 +151,7 @@ func TestAnswersAreCharged(t *testing.T) {
 // The forms of compaction and of the advisor are those of anthropic 2.25.0, anthropic.types.beta.
 func TestKindsOfTokensMeanTheSameInEveryFormat(t *testing.T) {
 	usual := plans.Tokens{Input: 8, Cached: 55, Output: 2}
+	written := plans.Tokens{Input: 8, Cached: 55, Output: 2, CacheWrite: 7}
 	for name, tt := range map[string]struct {
 		events []string
 		want   plans.Tokens
@@ -159,7 +160,13 @@ func TestKindsOfTokensMeanTheSameInEveryFormat(t *testing.T) {
 		"response": {[]string{`{"input_tokens":63,"output_tokens":2,"input_tokens_details":{"cached_tokens":55}}`}, usual},
 		"DeepSeek": {[]string{`{"prompt_tokens":63,"completion_tokens":2,"prompt_cache_hit_tokens":55,"prompt_tokens_details":null}`}, usual},
 		"message": {
-			[]string{`{"input_tokens":1,"cache_creation_input_tokens":7,"cache_read_input_tokens":55}`, `{"output_tokens":2}`}, usual,
+			[]string{`{"input_tokens":1,"cache_creation_input_tokens":7,"cache_read_input_tokens":55}`, `{"output_tokens":2}`}, written,
+		},
+		"chat that writes to the cache": {
+			[]string{`{"prompt_tokens":63,"completion_tokens":2,"prompt_tokens_details":{"cached_tokens":55,"cache_write_tokens":7}}`}, written,
+		},
+		"response that writes to the cache": {
+			[]string{`{"input_tokens":63,"output_tokens":2,"input_tokens_details":{"cached_tokens":55,"cache_write_tokens":7}}`}, written,
 		},
 		"0 for unknown": {
 			[]string{`{"input_tokens":8,"cache_read_input_tokens":55}`, `{"input_tokens":0,"cache_read_input_tokens":0,"output_tokens":2}`}, usual,

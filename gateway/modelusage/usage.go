@@ -29,7 +29,8 @@ type usage struct {
 }
 
 type inputDetails struct {
-	Cached uint32 `json:"cached_tokens"`
+	Cached     uint32 `json:"cached_tokens"`
+	CacheWrite uint32 `json:"cache_write_tokens"`
 }
 
 func valueOf(figure *uint32) int64 {
@@ -81,7 +82,8 @@ func (u *usage) tokens() plans.Tokens {
 	cached := max(valueOf(u.CacheRead), int64(max(u.PromptDetails.Cached, u.InputDetails.Cached, u.CacheHits)))
 	cached = min(cached, input)
 	output := max(u.output(), int64(u.Total)-input) // some servers have a model's reasoning only in their total
-	all := plans.Tokens{Input: input - cached, Output: output, Cached: cached}
+	written := max(valueOf(u.CacheWrite), int64(max(u.PromptDetails.CacheWrite, u.InputDetails.CacheWrite)))
+	all := plans.Tokens{Input: input - cached, Output: output, Cached: cached, CacheWrite: min(written, input-cached)}
 
 	for i := range u.Iterations {
 		if step := &u.Iterations[i]; step.Type == "compaction" || step.Type == "advisor_message" {

@@ -36,11 +36,13 @@ func (f Figures) IsValid() bool {
 	return AreCounts(f.Accepted, f.Failed, f.Refused, f.Throttled, f.ModelTokens, f.EstimatedTokens)
 }
 
-// Tokens holds model tokens by kind. Each token is of one kind only.
+// Tokens holds model tokens by kind. Each token is in one of Input, Output and Cached.
 type Tokens struct {
 	Input  int64 `json:"input_tokens"` // that were not read from the provider's cache
 	Output int64 `json:"output_tokens"`
 	Cached int64 `json:"cached_tokens"` // input that was read from it
+
+	CacheWrite int64 `json:"-"` // the part of Input that was written to it
 }
 
 // Total returns the tokens of all kinds.
@@ -48,7 +50,10 @@ func (t Tokens) Total() int64 { return Sum(Sum(t.Input, t.Output), t.Cached) }
 
 // Plus returns the sum of t and more.
 func (t Tokens) Plus(more Tokens) Tokens {
-	return Tokens{Input: Sum(t.Input, more.Input), Output: Sum(t.Output, more.Output), Cached: Sum(t.Cached, more.Cached)}
+	return Tokens{
+		Input: Sum(t.Input, more.Input), Output: Sum(t.Output, more.Output), Cached: Sum(t.Cached, more.Cached),
+		CacheWrite: Sum(t.CacheWrite, more.CacheWrite),
+	}
 }
 
 const (
