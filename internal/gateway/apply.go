@@ -368,11 +368,8 @@ func (g *Gateway) fetchForeign(ctx context.Context, m *match.Manager, kid string
 	if err != nil {
 		return err
 	}
-	var changed []*wire.Event
-	for i := range d.Items {
-		if isRegistryKind(d.Items[i].Kind) {
-			changed = append(changed, &d.Items[i])
-		}
+	if len(d.Items) != 1 || d.Items[0].Kind != wire.KindManager {
+		return fmt.Errorf("%w: the answer is not one key manager", wire.ErrInvalid)
 	}
 
 	g.mu.Lock()
@@ -382,7 +379,7 @@ func (g *Gateway) fetchForeign(ctx context.Context, m *match.Manager, kid string
 		return errBehind
 	}
 
-	if next.keys, err = next.keys.withRegistry(changed, g.cfg.Logger); err != nil {
+	if next.keys, err = next.keys.withFetchedManager(&d.Items[0], g.cfg.Logger); err != nil {
 		return err
 	}
 	g.publishView(next, d.Items...)

@@ -52,6 +52,7 @@ type verifier struct {
 	pinned         []verify.Key // tried regardless of the token's kid
 	introspectJWTs bool         // JWTs are introspected through a node
 	event          *wire.Event
+	fetchedAt      uint64 // the cluster's head, if this version came ahead of the events; see withFetchedManager
 	// Shared by all versions of a key manager.
 	refresh *refresher
 	lanes   lanes

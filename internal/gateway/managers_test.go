@@ -87,6 +87,28 @@ func TestOneOfManyKeyManagersIsFound(t *testing.T) {
 	assert.Equal(t, "shop", who.Application)
 }
 
+func TestALatePollDoesNotTakeAwayKeysThatWereFetched(t *testing.T) {
+	t.Parallel()
+	g, key := newSyncedGateway(t, nil)
+	log := slog.New(slog.DiscardHandler)
+	jwks := verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})
+	version := func(seq uint64, jwks []byte) *wire.Event {
+		data, _ := wire.EncodeData(wire.Manager{
+			Tenant: "acme", Name: "okta", ID: 1, Enabled: true, Issuers: []string{"https://okta.example"}, JWKS: jwks, SelfValidateJWT: true,
+		})
+		return &wire.Event{Seq: seq, Tenant: "acme", Kind: wire.KindManager, Target: "okta", Data: data}
+	}
+	fetched, err := g.view.Load().keys.withFetchedManager(version(7, jwks), log)
+	require.NoError(t, err)
+
+	for seq, want := range map[uint64]bool{6: true, 8: false} {
+		polled, err := fetched.withRegistry([]*wire.Event{version(seq, nil)}, log)
+		require.NoError(t, err)
+		_, found := polled.findVerifier([2]string{"acme", "okta"}).findKey("k1")
+		assert.Equal(t, want, found, "the key is known after event %d, which lacks it", seq)
+	}
+}
+
 func benchmarkManagers(b *testing.B, managers, apis int) {
 	g, key, r := newLargeGateway(b, managers, apis)
 	tokens := make([]string, 64)

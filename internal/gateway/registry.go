@@ -58,6 +58,20 @@ func (k *keyring) withRegistry(events []*wire.Event, log *slog.Logger) (*keyring
 	return c.done()
 }
 
+// withFetchedManager is withRegistry for the definition of a key manager that a node has sent on request. A poll that
+// is still on its way may bring an older one, without the keys that were asked for, and that must not replace it.
+func (k *keyring) withFetchedManager(e *wire.Event, log *slog.Logger) (*keyring, error) {
+	next, err := k.withRegistry([]*wire.Event{e}, log)
+	if err != nil {
+		return nil, err
+	}
+	key := [2]string{e.Tenant, e.Target}
+	if p := next.findVerifier(key); p != nil && p != k.findVerifier(key) { // nobody else has seen p yet
+		p.fetchedAt = e.Seq
+	}
+	return next, nil
+}
+
 // replaceRegistry returns a copy of k without the third-party key managers and API definitions that it
 // received from the cluster earlier. The copy instead has those in events, which come from a full snapshot.
 func (k *keyring) replaceRegistry(events []*wire.Event, log *slog.Logger) (*keyring, error) {
@@ -112,6 +126,9 @@ func (c *change) applyBuiltIn(e *wire.Event, k *keyring) {
 func (c *change) applyManager(e *wire.Event, k *keyring, log *slog.Logger) {
 	key := [2]string{e.Tenant, e.Target}
 	old := k.findVerifier(key)
+	if old != nil && e.Seq < old.fetchedAt {
+		return
+	}
 	if bytes.Equal(e.Data, []byte("null")) {
 		c.removeManager(old)
 		return
