@@ -48,6 +48,7 @@ type Helper struct {
 	spec  Spec
 	opts  Options
 	queue *fairshare.Queue
+	open  openBatches
 	pause time.Duration // between two pings
 	state atomic.Pointer[helperState]
 
@@ -75,9 +76,10 @@ func Start(spec Spec, opts Options) *Helper {
 // StartOpenSSL returns a helper that makes RSA signatures with the system's libcrypto, on as many threads as the node
 // has. If its first start fails, it logs that and stays down. The caller must call Close.
 func StartOpenSSL(opts Options) *Helper {
-	sessions := min(maxSessions, max(2, runtime.GOMAXPROCS(0)))
+	sessions := min(maxSessions, runtime.GOMAXPROCS(0))
 	spec := Spec{Name: wire.OpenSSL, Setup: wire.Setup{Version: wire.Version, Kind: wire.OpenSSL, Sessions: sessions}}
-	return start(&Helper{spec: spec, opts: opts, pause: pingOpenSSLEvery, queue: fairshare.NewBrief(sessions, sessions*waitingPerSession)})
+	queue := fairshare.NewBrief(sessions*maxBatch, max(2, sessions)*waitingPerSession)
+	return start(&Helper{spec: spec, opts: opts, pause: pingOpenSSLEvery, queue: queue})
 }
 
 func start(h *Helper) *Helper {
@@ -214,42 +216,46 @@ func (h *Helper) call(ctx context.Context, tenant string, req *wire.Request, tim
 		return wire.Reply{}, ErrBusy
 	}
 	defer leave()
+
+	p, s, err := h.takeSession(wait.Done())
+	if err != nil {
+		return wire.Reply{}, err
+	}
+	return p.exchange(s, req, timeout)
+}
+
+// takeSession waits for an idle session of the running process, until giveUp is closed.
+func (h *Helper) takeSession(giveUp <-chan struct{}) (*process, *session, error) {
 	now := h.state.Load()
 	if now.err != nil {
-		return wire.Reply{}, now.err
+		return nil, nil, now.err
 	}
 	select {
 	case s := <-now.process.idle:
-		return now.process.exchange(s, req, timeout)
+		return now.process, s, nil
 	case <-now.process.alive.Done():
-		return wire.Reply{}, context.Cause(now.process.alive)
-	case <-wait.Done():
-		return wire.Reply{}, ErrBusy
+		return nil, nil, context.Cause(now.process.alive)
+	case <-giveUp:
+		return nil, nil, ErrBusy
 	}
 }
 
-// Sign implements Signer. It verifies each signature of a device, because a device may give the handle of a
-// destroyed key to another key.
-func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) ([]byte, error) {
-	req := wire.Request{Op: wire.Sign, Alg: key.Alg, Key: key.Private, Label: key.Label, Data: message}
+// Sign implements Signer.
+func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) (signature []byte, err error) {
 	if key.Alg != wire.EdDSA {
 		digest := sha256.Sum256(message)
-		req.Data = digest[:]
+		message = digest[:]
 	}
-	inDevice := h.spec.Setup.Kind == wire.PKCS11
-	if inDevice {
-		req.Key = key.ID
-	}
-
-	reply, err := h.call(ctx, key.Tenant, &req, h.opts.Timeout)
-	if err == nil && inDevice && !isValidSignature(key, req.Data, reply.Data) {
-		err = fmt.Errorf("the device's key with the ID %x does not match the public key", key.ID)
+	if h.spec.Setup.Kind == wire.OpenSSL {
+		signature, err = h.signInBatch(ctx, key, message)
+	} else {
+		signature, err = h.signInDevice(ctx, key, message)
 	}
 
 	switch {
 	case err == nil:
 		h.signed.Add(1)
-		return reply.Data, nil
+		return signature, nil
 	case errors.Is(err, ErrBusy):
 		h.busy.Add(1)
 	default:
@@ -257,6 +263,19 @@ func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) ([]byte, er
 		h.logFailure(key, err)
 	}
 	return nil, err
+}
+
+// signInDevice verifies each signature, because a device may give the handle of a destroyed key to another key.
+// data is as in wire.Request.
+func (h *Helper) signInDevice(ctx context.Context, key *Key, data []byte) ([]byte, error) {
+	reply, err := h.call(ctx, key.Tenant, &wire.Request{Op: wire.Sign, Alg: key.Alg, Key: key.ID, Label: key.Label, Data: data}, h.opts.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	if !isValidSignature(key, data, reply.Data) {
+		return nil, fmt.Errorf("the device's key with the ID %x does not match the public key", key.ID)
+	}
+	return reply.Data, nil
 }
 
 // logFailure logs a failed operation, unless another one was logged a moment ago.

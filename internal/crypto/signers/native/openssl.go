@@ -3,6 +3,7 @@
 package native
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -87,6 +88,10 @@ func (c *libcrypto) takeError(step string) error {
 type opensslSession struct {
 	*libcrypto
 	keys map[parsedName]*parsedKey
+
+	// OpenSSL writes here.
+	signature [maxSignature]byte
+	size      uintptr
 }
 
 // parsedName identifies a key by its content, so that a request can use only a key that it brings along.
@@ -110,25 +115,35 @@ func (s *opensslSession) answer(req *wire.Request) (wire.Reply, error) {
 			}
 		}
 		return wire.Reply{}, nil
-	case req.Op != wire.Sign || !canSign(req.Alg, req.Key, req.Data):
+	case req.Op != wire.SignAll || req.Alg != wire.RS256 && req.Alg != wire.PS256 || len(req.Key) == 0:
 		return wire.Reply{}, errors.New("OpenSSL only signs with RS256 and PS256")
 	}
+
 	k, err := s.findKey(req.Alg, req.Key)
 	if err != nil {
 		return wire.Reply{}, err
 	}
 	k.used = time.Now()
-	signature := make([]byte, maxSignature)
-	size := uintptr(len(signature))
-	if !succeeded(call(s.sign, k.context, uintptr(unsafe.Pointer(&signature[0])), uintptr(unsafe.Pointer(&size)),
-		uintptr(unsafe.Pointer(&req.Data[0])), sha256.Size)) {
-		return wire.Reply{}, s.takeError("sign")
+
+	signatures := make([][]byte, len(req.Digests))
+	for i, digest := range req.Digests {
+		if signatures[i], err = s.signDigest(k, digest); err != nil {
+			return wire.Reply{}, err
+		}
 	}
-	return wire.Reply{Data: signature[:size]}, nil
+	return wire.Reply{Signatures: signatures}, nil
 }
 
-func canSign(alg string, key, digest []byte) bool {
-	return (alg == wire.RS256 || alg == wire.PS256) && len(key) > 0 && len(digest) == sha256.Size
+func (s *opensslSession) signDigest(k *parsedKey, digest []byte) ([]byte, error) {
+	if len(digest) != sha256.Size {
+		return nil, errors.New("OpenSSL only signs SHA-256 digests")
+	}
+	s.size = maxSignature
+	if !succeeded(call(s.sign, k.context, uintptr(unsafe.Pointer(&s.signature)), uintptr(unsafe.Pointer(&s.size)),
+		uintptr(unsafe.Pointer(&digest[0])), sha256.Size)) {
+		return nil, s.takeError("sign")
+	}
+	return bytes.Clone(s.signature[:s.size]), nil
 }
 
 // findKey returns the parsed form of a PKCS #8 key, and parses the key on first use.

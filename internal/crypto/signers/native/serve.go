@@ -71,6 +71,9 @@ func Serve() error {
 		return fmt.Errorf("answer the setup: %w", err)
 	}
 
+	// Without an idle processor, Go's monitor takes one from a thread that is in C, and checks again every 20 µs.
+	runtime.GOMAXPROCS(len(lib.sessions) + 1)
+
 	var running sync.WaitGroup
 	for i, s := range lib.sessions {
 		fd := uintptr(wire.SetupReplyFile + 1 + 2*i)

@@ -6,7 +6,7 @@
 package wire
 
 // Version must be equal in both programs. Raise it when a message changes its meaning.
-const Version = 1
+const Version = 2
 
 // The kinds of signer.
 const (
@@ -39,13 +39,14 @@ type Setup struct {
 // Op is the operation that a Request asks for.
 type Op uint8
 
-// The operations. OpenSSL has only Ping and Sign.
+// The operations. OpenSSL has only Ping and SignAll, and a device has all the others.
 const (
 	Ping     Op = iota + 1
 	Sign        // Alg, Key, Label, Data → Data: the signature in the form of JWS
 	Generate    // Alg, Key, Label → Data: the public key as PKIX DER
 	List        // Label as a prefix → Keys
 	Destroy     // Key, Label
+	SignAll     // Alg, Key, Digests → Signatures, in the same order; it makes all of them or fails
 )
 
 // Request is one call in a session.
@@ -55,6 +56,8 @@ type Request struct {
 	Key   []byte // OpenSSL: the private key as PKCS #8; PKCS #11: CKA_ID
 	Label string // CKA_LABEL
 	Data  []byte // a SHA-256 digest; for EdDSA, the whole message
+
+	Digests [][]byte
 }
 
 // Reply answers Setup or a Request.
@@ -62,6 +65,8 @@ type Reply struct {
 	Data []byte
 	Keys []Object
 	Algs []string // after Setup: the algorithms that the signer supports
+
+	Signatures [][]byte
 
 	Error    string // empty on success; never contains a secret
 	Broken   bool   // the error concerns the whole device, so the program must start again
