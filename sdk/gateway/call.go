@@ -43,11 +43,13 @@ func (c Call) Limit() Limit { return core.Call(c).Limit() }
 // Deprecation returns nil unless the API is deprecated. Send the result's Headers with your response.
 func (c Call) Deprecation() *Deprecation { return core.Call(c).Deprecation() }
 
-// Tokens holds the tokens of a model's answer by kind. The three add up to its cost.
+// Tokens holds the tokens of a model's answer by kind. The first three add up to its cost.
 type Tokens struct {
 	Input  int64 // that were not read from the provider's cache
 	Output int64
 	Cached int64 // input that was read from it
+
+	CacheWrite int64 // the part of Input that was written to it
 }
 
 // ChargeModelTokens adds the tokens of a model's answer to the caller's usage, and takes them from its budget if it has
