@@ -17,6 +17,7 @@ const maxBatch = 16
 // as a signature. Its first caller sends it as soon as a session is free, so it never waits to fill.
 type batch struct {
 	digests [][]byte
+	leaves  []func() // give up their places in the queue
 
 	done       chan struct{} // closed when the next two fields are set
 	signatures [][]byte
@@ -30,17 +31,18 @@ type openBatches struct {
 }
 
 // join adds a digest to the key's open batch if that has fewer than limit, or else to a new one, and returns its place.
-func (o *openBatches) join(key *Key, digest []byte, limit int) (b *batch, place int) {
+func (o *openBatches) join(key *Key, digest []byte, leave func(), limit int) (b *batch, place int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if b = o.byKey[key]; b == nil || len(b.digests) >= limit {
-		b = &batch{digests: make([][]byte, 0, limit), done: make(chan struct{})}
+		b = &batch{digests: make([][]byte, 0, limit), leaves: make([]func(), 0, limit), done: make(chan struct{})}
 		if o.byKey == nil {
 			o.byKey = map[*Key]*batch{}
 		}
 		o.byKey[key] = b
 	}
 	b.digests = append(b.digests, digest)
+	b.leaves = append(b.leaves, leave)
 	return b, len(b.digests) - 1
 }
 
@@ -63,19 +65,18 @@ func (h *Helper) signInBatch(ctx context.Context, key *Key, digest []byte) ([]by
 	if err != nil {
 		return nil, ErrBusy
 	}
-	defer leave()
 
 	// A batch takes only its share of the present callers, so that every session has work.
 	present, _ := h.queue.Load()
 	sessions := h.spec.Setup.Sessions
 	limit := min(maxBatch, (present+sessions-1)/sessions)
 
-	b, place := h.open.join(key, digest, limit)
+	b, place := h.open.join(key, digest, leave, limit)
 	if place == 0 {
-		if limit > 1 {
-			runtime.Gosched() // those who got their places together with this caller are about to join
-		}
 		b.signatures, b.err = h.sendBatch(key, b)
+		for _, leave := range b.leaves { // all at once, so that their successors form one batch too
+			leave()
+		}
 		close(b.done)
 	}
 
@@ -90,6 +91,9 @@ func (h *Helper) signInBatch(ctx context.Context, key *Key, digest []byte) ([]by
 // wait for one needs no limit of its own.
 func (h *Helper) sendBatch(key *Key, b *batch) ([][]byte, error) {
 	p, s, err := h.takeSession(nil)
+	if present, _ := h.queue.Load(); present > h.spec.Setup.Sessions {
+		runtime.Gosched() // those who have just got their places are about to join
+	}
 	h.open.seal(key, b)
 	if err != nil {
 		return nil, err
