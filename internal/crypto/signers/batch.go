@@ -10,8 +10,8 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 )
 
-// maxBatch bounds how long a flood of one tenant holds a session, and so delays another: about 5 ms with RSA-2048.
-const maxBatch = 16
+// maxBatch is about 10 ms of work with RSA-2048.
+const maxBatch = 32
 
 // batch holds digests for one key that travel to OpenSSL together, because the way there and back costs half as much
 // as a signature. Its first caller sends it as soon as a session is free, so it never waits to fill.
@@ -24,22 +24,35 @@ type batch struct {
 	err        error
 }
 
-// openBatches holds, for each key, the batch that callers may still join.
-type openBatches struct {
-	mu    sync.Mutex
-	byKey map[*Key]*batch
+// batches holds the callers of OpenSSL. They wait for a place, and their batches then for a session.
+type batches struct {
+	cores  int // as many sessions as one tenant may hold
+	places *fairshare.Queue
+
+	mu   sync.Mutex
+	open map[*Key]*batch // those that callers may still join
 }
 
-// join adds a digest to the key's open batch if that has fewer than limit, or else to a new one, and returns its place.
-func (o *openBatches) join(key *Key, digest []byte, leave func(), limit int) (b *batch, place int) {
+func newBatches(cores int) *batches {
+	return &batches{cores: cores, places: fairshare.New(cores*maxBatch, max(2, cores)*waitingPerSession), open: map[*Key]*batch{}}
+}
+
+// sharePerCore returns how many of the present callers each core must serve.
+func (o *batches) sharePerCore() int {
+	present, _ := o.places.Load()
+	return (present + o.cores - 1) / o.cores
+}
+
+// join adds a digest to the key's open batch, or to a new one, and returns its index there. A batch takes only its
+// share of the callers, so that every core has work.
+func (o *batches) join(key *Key, digest []byte, leave func()) (b *batch, index int) {
+	limit := min(maxBatch, o.sharePerCore())
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if b = o.byKey[key]; b == nil || len(b.digests) >= limit {
+	if b = o.open[key]; b == nil || len(b.digests) >= limit {
 		b = &batch{digests: make([][]byte, 0, limit), leaves: make([]func(), 0, limit), done: make(chan struct{})}
-		if o.byKey == nil {
-			o.byKey = map[*Key]*batch{}
-		}
-		o.byKey[key] = b
+		o.open[key] = b
 	}
 	b.digests = append(b.digests, digest)
 	b.leaves = append(b.leaves, leave)
@@ -47,11 +60,11 @@ func (o *openBatches) join(key *Key, digest []byte, leave func(), limit int) (b 
 }
 
 // seal lets nobody else join b.
-func (o *openBatches) seal(key *Key, b *batch) {
+func (o *batches) seal(key *Key, b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.byKey[key] == b {
-		delete(o.byKey, key)
+	if o.open[key] == b {
+		delete(o.open, key)
 	}
 }
 
@@ -61,19 +74,15 @@ func (h *Helper) signInBatch(ctx context.Context, key *Key, digest []byte) ([]by
 	if err := h.state.Load().err; err != nil {
 		return nil, err
 	}
-	leave, err := h.queue.AcquireSlotFor(ctx, key.Tenant, fairshare.CallerOf(ctx), 1)
+	leave, err := h.batches.places.AcquireSlotFor(ctx, key.Tenant, fairshare.CallerOf(ctx), 1)
 	if err != nil {
 		return nil, ErrBusy
 	}
 
-	// A batch takes only its share of the present callers, so that every session has work.
-	present, _ := h.queue.Load()
-	sessions := h.spec.Setup.Sessions
-	limit := min(maxBatch, (present+sessions-1)/sessions)
-
-	b, place := h.open.join(key, digest, leave, limit)
-	if place == 0 {
-		b.signatures, b.err = h.sendBatch(key, b)
+	b, index := h.batches.join(key, digest, leave)
+	if index == 0 {
+		b.signatures, b.err = h.sendBatch(context.WithoutCancel(ctx), key, b)
+		h.batches.seal(key, b)           // if it has failed before it was sent
 		for _, leave := range b.leaves { // all at once, so that their successors form one batch too
 			leave()
 		}
@@ -84,20 +93,26 @@ func (h *Helper) signInBatch(ctx context.Context, key *Key, digest []byte) ([]by
 	if b.err != nil {
 		return nil, b.err
 	}
-	return b.signatures[place], nil
+	return b.signatures[index], nil
 }
 
 // sendBatch seals b when a session is free, and returns its signatures. A session that hangs ends the process, so the
 // wait for one needs no limit of its own.
-func (h *Helper) sendBatch(key *Key, b *batch) ([][]byte, error) {
-	p, s, err := h.takeSession(nil)
-	if present, _ := h.queue.Load(); present > h.spec.Setup.Sessions {
-		runtime.Gosched() // those who have just got their places are about to join
+func (h *Helper) sendBatch(ctx context.Context, key *Key, b *batch) ([][]byte, error) {
+	leave, err := h.queue.AcquireSlot(ctx, key.Tenant, 1)
+	if err != nil {
+		return nil, ErrBusy
 	}
-	h.open.seal(key, b)
+	defer leave()
+	p, s, err := h.takeSession(nil)
 	if err != nil {
 		return nil, err
 	}
+
+	if h.batches.sharePerCore() > 1 {
+		runtime.Gosched() // those who have just got their places are about to join
+	}
+	h.batches.seal(key, b)
 
 	reply, err := p.exchange(s, &wire.Request{Op: wire.SignAll, Alg: key.Alg, Key: key.Private, Digests: b.digests}, h.opts.Timeout)
 	if err != nil {

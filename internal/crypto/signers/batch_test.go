@@ -120,16 +120,28 @@ func TestABatchLeavesWorkForTheOtherSessions(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	s := holdOpenSSL(t, patience)
-	s.ask(len(s.held), sha256.Size)
-	testwait.Until(t, "a batch", func() bool { return s.countOpenDigests() > 0 })
-	assert.Equal(t, 1, s.countOpenDigests())
+	s.ask(s.batches.cores, sha256.Size)
+	testwait.Until(t, "a batch", func() bool { return s.countOpenDigests(s.key) > 0 })
+	assert.Equal(t, 1, s.countOpenDigests(s.key))
 	assert.Zero(t, s.release())
 }
 
-func (s *heldSigner) countOpenDigests() int {
-	s.open.mu.Lock()
-	defer s.open.mu.Unlock()
-	if b := s.open.byKey[s.key]; b != nil {
+func TestAnotherTenantDoesNotWaitForAFlood(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	s := holdOpenSSL(t, patience)
+	s.ask(s.batches.cores*maxBatch+1, sha256.Size)
+
+	other := &Key{Tenant: "other", Alg: s.key.Alg, Private: s.key.Private}
+	s.callers.Go(func() { assert.NoError(t, CheckKey(t.Context(), s.Helper, other)) })
+	testwait.Until(t, "a place and a batch of its own", func() bool { return s.countOpenDigests(other) == 1 })
+	assert.Zero(t, s.release())
+}
+
+func (s *heldSigner) countOpenDigests(key *Key) int {
+	s.batches.mu.Lock()
+	defer s.batches.mu.Unlock()
+	if b := s.batches.open[key]; b != nil {
 		return len(b.digests)
 	}
 	return 0

@@ -45,12 +45,12 @@ type Options struct {
 
 // Helper is a Signer that runs keyraft-signer, and starts it again when it or its device fails.
 type Helper struct {
-	spec  Spec
-	opts  Options
-	queue *fairshare.Queue
-	open  openBatches
-	pause time.Duration // between two pings
-	state atomic.Pointer[helperState]
+	spec    Spec
+	opts    Options
+	queue   *fairshare.Queue // for the sessions
+	batches *batches         // only for OpenSSL
+	pause   time.Duration    // between two pings
+	state   atomic.Pointer[helperState]
 
 	stop    context.CancelFunc
 	tried   chan struct{} // closed after the first attempt to start
@@ -73,13 +73,14 @@ func Start(spec Spec, opts Options) *Helper {
 	return start(&Helper{spec: spec, opts: opts, pause: pingEvery, queue: fairshare.New(sessions/2, sessions*waitingPerSession)})
 }
 
-// StartOpenSSL returns a helper that makes RSA signatures with the system's libcrypto, on as many threads as the node
-// has. If its first start fails, it logs that and stays down. The caller must call Close.
+// StartOpenSSL returns a helper that makes RSA signatures with the system's libcrypto. One tenant can use as many threads
+// as the node has, and others find a free one beside those, so that they need not wait for its batches. If its first
+// start fails, the helper logs that and stays down. The caller must call Close.
 func StartOpenSSL(opts Options) *Helper {
-	sessions := min(maxSessions, runtime.GOMAXPROCS(0))
-	spec := Spec{Name: wire.OpenSSL, Setup: wire.Setup{Version: wire.Version, Kind: wire.OpenSSL, Sessions: sessions}}
-	queue := fairshare.NewBrief(sessions*maxBatch, max(2, sessions)*waitingPerSession)
-	return start(&Helper{spec: spec, opts: opts, pause: pingOpenSSLEvery, queue: queue})
+	cores := min(maxSessions/2, runtime.GOMAXPROCS(0))
+	spec := Spec{Name: wire.OpenSSL, Setup: wire.Setup{Version: wire.Version, Kind: wire.OpenSSL, Sessions: 2 * cores}}
+	queue := fairshare.New(cores, 2*cores*maxBatch) // each place can have a batch of its own
+	return start(&Helper{spec: spec, opts: opts, pause: pingOpenSSLEvery, queue: queue, batches: newBatches(cores)})
 }
 
 func start(h *Helper) *Helper {
@@ -246,7 +247,7 @@ func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) (signature 
 		digest := sha256.Sum256(message)
 		message = digest[:]
 	}
-	if h.spec.Setup.Kind == wire.OpenSSL {
+	if h.batches != nil {
 		signature, err = h.signInBatch(ctx, key, message)
 	} else {
 		signature, err = h.signInDevice(ctx, key, message)
@@ -361,5 +362,8 @@ type Counts struct {
 // ReadCounts returns the helper's statistics.
 func (h *Helper) ReadCounts() Counts {
 	queued, _ := h.queue.Load()
+	if h.batches != nil {
+		queued, _ = h.batches.places.Load()
+	}
 	return Counts{Signed: h.signed.Load(), Failed: h.failed.Load(), Busy: h.busy.Load(), Starts: h.starts.Load(), Queued: queued}
 }
