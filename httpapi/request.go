@@ -298,6 +298,7 @@ type requestContext struct {
 	httpRequest  *fasthttp.RequestCtx // nil once the handler has returned
 	caller       string               // see NoteCaller
 	callerTenant string
+	principal    authz.Principal // see routePrincipal; its Tenant is empty until it is needed
 	inner        context.Context // created by the first call to Done
 	cancel       context.CancelFunc
 }
@@ -356,7 +357,7 @@ func (x *requestContext) Value(key any) any {
 		return x.callerName()
 	}
 	if _, ok := key.(authz.Key); ok {
-		return routePrincipal(x.httpRequest)
+		return x.routePrincipal()
 	}
 	if _, ok := key.(clientIPKey); ok && x.httpRequest != nil {
 		return ClientIP(x.httpRequest)
@@ -369,12 +370,17 @@ func (x *requestContext) Value(key any) any {
 }
 
 // routePrincipal returns the default identity for a request's authorization checks: its tenant and the
-// permissions that its route declares. If c is nil, the result has no permissions.
-func routePrincipal(c *fasthttp.RequestCtx) authz.Principal {
-	if c == nil || requestOf(c) == nil || requestOf(c).match.route == nil {
-		return authz.Principal{}
+// permissions that its route declares. Once the handler has returned, it has no permissions. The caller must hold x.mu.
+func (x *requestContext) routePrincipal() *authz.Principal {
+	c := x.httpRequest
+	if c != nil && x.principal.Tenant != "" {
+		return &x.principal
 	}
-	return authz.Principal{Power: requestOf(c).match.route.Power, Tenant: TenantID(c)}
+	if c == nil || requestOf(c) == nil || requestOf(c).match.route == nil {
+		return new(authz.Principal)
+	}
+	x.principal = authz.Principal{Power: requestOf(c).match.route.Power, Tenant: TenantID(c)}
+	return &x.principal
 }
 
 // endRequest cancels the context and reports whether it can be reused for another request. It cannot be
@@ -390,6 +396,7 @@ func (x *requestContext) endRequest() (reusable bool) {
 		return false
 	}
 	x.base = nil
+	x.principal = authz.Principal{}
 	x.tenantHost = nil
 	x.outage = nil
 	x.reads = state.Watch{}

@@ -75,12 +75,12 @@ type Principal struct {
 	Recheck *Recheck
 }
 
-// Key is the context key of the Principal. Only the HTTP server needs it; other code calls WithPrincipal.
+// Key is the context key of a *Principal. Only the HTTP server needs it; other code calls WithPrincipal.
 type Key struct{}
 
 // WithPrincipal returns a context that carries p. Changes proposed under it are authorized against p.
 func WithPrincipal(ctx context.Context, p Principal) context.Context {
-	return context.WithValue(ctx, Key{}, p)
+	return context.WithValue(ctx, Key{}, &p)
 }
 
 // AsServer returns a context without a principal, under which every change is permitted. Use it for the
@@ -90,13 +90,18 @@ func AsServer(ctx context.Context) context.Context { return context.WithValue(ct
 // PrincipalFrom returns the caller's identity from ctx. ok is false if ctx has no caller, as in the server's
 // background jobs.
 func PrincipalFrom(ctx context.Context) (p Principal, ok bool) {
-	p, ok = ctx.Value(Key{}).(Principal)
-	return p, ok
+	if found, ok := ctx.Value(Key{}).(*Principal); ok {
+		return *found, true
+	}
+	return Principal{}, false
 }
 
 // CopyPrincipal returns ctx with the principal of another context. Use it for work that outlives the request.
 func CopyPrincipal(ctx, from context.Context) context.Context {
-	return context.WithValue(ctx, Key{}, from.Value(Key{}))
+	if p, ok := PrincipalFrom(from); ok {
+		return WithPrincipal(ctx, p)
+	}
+	return AsServer(ctx)
 }
 
 // Errors returned when a change is not authorized.
