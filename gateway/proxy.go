@@ -368,6 +368,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 		request.Token = ""
 		request.APIKey = ""
 	}
+	in.call.Vouch(&request)
 
 	endpoint, refused := p.endpoints.admit(r, route, who, request)
 	if refused != nil {

@@ -71,6 +71,7 @@ func (g *Gateway) decideAPIKey(r *Request) (*entry, *Refusal) {
 	if refusal != nil && g.needsNoToken(&u) {
 		return g.anonymous, nil
 	}
+	r.decidedAt = u.now
 	return e, refusal
 }
 

@@ -26,6 +26,7 @@ type Call struct {
 	at      time.Time
 	mcp     *MCPRequest
 	rated   *ratedCall // nil unless an operation has a rate for each address
+	pass    pass
 }
 
 // account says for whom calls are counted, and under which plan, in one view.
@@ -76,6 +77,7 @@ func (g *Gateway) Check(ctx context.Context, r Request) (Call, error) { return g
 
 // CheckInPlace is Check for a caller that has its own copy of the request. It changes r, which must not be checked again.
 func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
+	gen := g.view.Load().gen // first, so that a pass is never newer than its decision
 	e, refusal := g.decideSafely(ctx, r)
 	if refusal != nil {
 		refusal = g.addCaller(refusal, e, r)
@@ -84,6 +86,7 @@ func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
 		return Call{}, g.addMCPChallenge(matchScheme(refusal, r), r)
 	}
 	c := Call{Identity: r.identityOf(e), Calls: 1, g: g, account: r.account, at: r.decidedAt, mcp: r.MCP}
+	c.pass = pass{entry: e, admitted: r.admitted, gen: gen, second: r.decidedAt.Unix()}
 	if c.account == nil && r.API != "" {
 		c.account = g.findAccount(e, r)
 		c.at = g.cfg.Clock.Now()

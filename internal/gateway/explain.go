@@ -183,6 +183,11 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 		r.Scheme = ""
 		r.Token = ""
 	}
+	if r.isRecheck && g.stillHolds(&r.pass) {
+		r.admitted = r.pass.admitted
+		return r.pass.entry, nil
+	}
+
 	if r.usesAPIKey() {
 		if refusal := g.checkBesideAPIKey(r); refusal != nil {
 			return nil, refusal
