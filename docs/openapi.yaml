@@ -322,6 +322,8 @@ paths:
   /admin/v1/subscriptions/{id}/usage: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1subscriptions~1{id}~1usage'}
   /admin/v1/apis/{id}/usage: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1apis~1{id}~1usage'}
   /admin/v1/usage: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1usage'}
+  /admin/v1/usage/deleted-apis: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1usage~1deleted-apis'}
+  /devportal/v1/applications/{id}/open-api-usage: {$ref: 'openapi/plans.yaml#/paths/~1devportal~1v1~1applications~1{id}~1open-api-usage'}
   /admin/v1/apis/{id}/statement: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1apis~1{id}~1statement'}
 
   /: {$ref: 'openapi/portal.yaml#/paths/~1'}

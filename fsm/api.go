@@ -58,8 +58,8 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	next.ConfirmedFor = listConfirmedFor(old, next, c)
 	newVersion := noteSuccession(old, next)
 
-	if old == nil && !s.isUndeletion { // those of a deleted API are not the new one's
-		s.DeleteCounts(next.GetTenant(), next.GetName())
+	if old == nil && !s.isUndeletion {
+		s.beginUsage(next)
 	}
 	s.PutAPI(old, next)
 	s.PutAPIDocumentation(next, c.GetDocumentation())
@@ -147,8 +147,9 @@ func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 	s.binAPI(c, old)
 	s.noteDeletedAPI(old)
 	s.DeleteAPIDocumentation(old)
+	s.closeUsageBook(old)
 	if c.GetPurge() { // otherwise they wait for an undeletion
-		s.DeleteCounts(old.GetTenant(), old.GetName())
+		s.dropCounts(old.GetTenant(), old.GetName())
 	}
 
 	rest := cloneOf(old) // it keeps the name until the last subscription has gone

@@ -91,7 +91,7 @@ func (s step) purge(c *command.Purge) command.Result {
 	s.forgetKeyManager(e.GetKeyManager())
 	s.RemoveFromBin(e)
 	if e.GetKind() == state.BinAPI && isLast && s.API(c.GetTenant(), c.GetId()) == nil { // or else they are a later one's
-		s.DeleteCounts(c.GetTenant(), c.GetId())
+		s.dropCounts(c.GetTenant(), c.GetId())
 	}
 	return command.Result{}
 }

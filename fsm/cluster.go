@@ -84,6 +84,7 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
 	for _, t := range s.Tenants() {
 		s.reviewPartners(t.GetId())
 	}
+	s.openUsageBooks()
 	return command.Result{}
 }
 

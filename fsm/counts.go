@@ -118,10 +118,17 @@ func hasInvalidCounts(at *command.APICounts) bool {
 }
 
 func (s step) recordCountsAt(at *command.APICounts) {
-	api := s.API(at.GetTenant(), at.GetApi())
-	if tenant := s.Tenant(at.GetTenant()); tenant == nil || tenant.GetDeletion() != nil || api == nil {
+	if tenant := s.Tenant(at.GetTenant()); tenant == nil || tenant.GetDeletion() != nil {
 		return
 	}
+	api := s.API(at.GetTenant(), at.GetApi())
+	createdAt := cmp.Or(at.GetApiCreatedAt(), api.GetCreatedAt())
+	isInUse := api != nil && createdAt == api.GetCreatedAt()
+	rowName := s.extendUsageBook(at, createdAt, isInUse)
+	if rowName == "" {
+		return
+	}
+
 	offered := make([]*state.Plan, len(api.GetPlans())) // read when first needed
 	for _, change := range at.GetChanges() {
 		var plan *state.Plan
@@ -131,10 +138,12 @@ func (s step) recordCountsAt(at *command.APICounts) {
 			}
 			plan = offered[i]
 		}
-		s.recordCount(api, plan, change)
-		s.recordUsage(api, change)
+		if isInUse {
+			s.recordCount(api, plan, change)
+		}
+		s.recordUsage(at.GetTenant(), rowName, change)
 	}
-	s.AddRecentUsage(api.GetTenant(), api.GetName(), at.GetChanges(), s.now/1000)
+	s.AddRecentUsage(at.GetTenant(), rowName, at.GetChanges(), s.now/1000)
 }
 
 // recordCount adds a change to its count. plan is the one that it names, or nil.

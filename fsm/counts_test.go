@@ -117,7 +117,7 @@ func TestFinishedIntervalKeepsEveryField(t *testing.T) {
 	old := state.Interval{
 		Start:   plans.Month.Shift(t0/1000, -1),
 		Figures: plans.Figures{Accepted: 1, Failed: 2, Refused: 3, Throttled: 4, ModelTokens: 5, EstimatedTokens: 6},
-		Models:  plans.Models{{Model: "small", Tokens: plans.Tokens{Input: 7, Output: 8, Cached: 9}}},
+		Models:  plans.Models{{Model: "small", Tokens: plans.Tokens{Input: 7, Output: 8, Cached: 9, CacheWrite: 2}}},
 		Plan:    "gold",
 	}
 	fields := 0
@@ -212,7 +212,7 @@ func TestOfferedPlanMustExistAndCannotBeDeleted(t *testing.T) {
 	assert.Empty(t, api.GetPlans())
 }
 
-func TestCountsLastAsLongAsTheirAPICanComeBack(t *testing.T) {
+func TestAtLevel1UsageLastsAsLongAsItsAPICanComeBack(t *testing.T) {
 	remove := func(n *testNode, purge bool) {
 		n.must(&command.DeleteAPI{Tenant: "default", Name: "metered", Purge: purge})
 	}

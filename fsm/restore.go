@@ -192,6 +192,7 @@ func (r *restore) run() (err error) {
 	r.SetLevel(uint32(r.running.Counters().Level))
 
 	r.copyTables()
+	r.openUsageBooks() // before the APIs of the two sides are merged
 	r.pauseForeignWebhooks()
 	if err := r.keepCluster(); err != nil {
 		return err

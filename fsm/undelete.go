@@ -221,6 +221,7 @@ func (u undeletion) undeleteAPI(api *state.API) command.Result {
 		stored.Draft = api.GetDraft()
 	}
 	u.PutAPI(next, stored)
+	u.resumeCounts(stored)
 	u.ForgetDeletion(api.GetTenant(), state.RefAPI, api.GetName())
 	u.TakeAPIFromBin(u.entry)
 

@@ -150,6 +150,7 @@ func escapeLink(link string) string {
 // lack wire.FeatureOpenTo only if v has somebody whom they would wrongly admit.
 func PublishedAPIWithPlans(v *state.View, a *state.API, find func(tenant, name string) (*state.Plan, error)) (wire.API, error) {
 	out := PublishedAPI(a)
+	out.CreatedAt = a.GetCreatedAt()
 	if v.AdmitsFewerThanUnnamed(a) {
 		out.OpenTo.IsNarrower = true
 		out.Requires = out.UsedFeatures()

@@ -167,7 +167,9 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
 		OutboundURL: s.outbound.Check, IssuerAccess: s.issuerAccess, KeyManagers: s.managers,
 		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh, Signals: s.signals, SCIM: s.newSCIM(),
-		Gateways: adminapi.Gateways{Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt},
+		Gateways: adminapi.Gateways{
+			Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt, CountUnreported: s.pollers.CountUnreported,
+		},
 	}
 }
 

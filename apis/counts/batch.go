@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/subscription"
@@ -39,8 +40,28 @@ type lane struct {
 	batch   *batch
 	size    int // in bytes
 	apis    []*command.APICounts
-	byAPI   map[API]*command.APICounts
-	changes map[plans.Key][]*state.CountChange
+	byAPI   map[datedAPI]*command.APICounts
+	changes map[datedKey][]*state.CountChange
+}
+
+// datedAPI tells an API from others of its name; see command.APICounts.
+type datedAPI struct {
+	API
+	createdAt int64
+}
+
+// datedKey is the key of a count at a datedAPI.
+type datedKey struct {
+	plans.Key
+	createdAt int64
+}
+
+// dateKey returns the key under which a count of the book's API is logged. At feature level 1, all belong to the API in use.
+func dateKey(v *state.View, key plans.Key, book *state.UsageBook) datedKey {
+	if v.Counters().Level < 2 {
+		return datedKey{Key: key}
+	}
+	return datedKey{key, book.GetApiCreatedAt()}
 }
 
 func newBatch() *batch {
@@ -70,7 +91,7 @@ func laneOf(c *wire.Count) int {
 
 func (b *batch) openLane(number int) *lane {
 	if b.lanes[number] == nil {
-		b.lanes[number] = &lane{batch: b, byAPI: map[API]*command.APICounts{}, changes: map[plans.Key][]*state.CountChange{}}
+		b.lanes[number] = &lane{batch: b, byAPI: map[datedAPI]*command.APICounts{}, changes: map[datedKey][]*state.CountChange{}}
 	}
 	return b.lanes[number]
 }
@@ -80,39 +101,44 @@ func (l *lane) grow(bytes int) {
 	l.batch.size += bytes
 }
 
-// update lets edit alter a count's change for one hour and one plan. One without a plan goes with any.
-func (l *lane) update(key plans.Key, hour int64, plan string, round int64, edit func(*state.CountChange)) {
+// update lets edit alter the first change of a count that fits, or else the new one, blank.
+func (l *lane) update(key datedKey, blank *state.CountChange, fits func(*state.CountChange) bool, edit func(*state.CountChange)) {
 	i := slices.IndexFunc(l.changes[key], func(c *state.CountChange) bool {
-		return c.GetHour().GetStart() == hour && (plan == "" || c.GetPlan() == plan && c.GetRound() == round)
+		return c.GetHour().GetStart() == blank.GetHour().GetStart() && fits(c)
 	})
 	if i >= 0 {
 		l.grow(-proto.Size(l.changes[key][i]) - framing)
 	} else {
 		i = len(l.changes[key])
-		l.append(key, &state.CountChange{
-			Caller: key.Caller, Sandbox: key.Sandbox, Hour: &state.UsageInterval{Start: hour}, Plan: plan, Round: round,
-		})
+		l.append(key, blank)
 	}
 
 	edit(l.changes[key][i])
 	l.grow(proto.Size(l.changes[key][i]) + framing)
 }
 
-func (l *lane) append(key plans.Key, change *state.CountChange) {
-	api := API{key.Tenant, key.API}
+func (l *lane) append(key datedKey, change *state.CountChange) {
+	api := datedAPI{API{key.Tenant, key.API}, key.createdAt}
 	if l.byAPI[api] == nil {
-		l.byAPI[api] = &command.APICounts{Tenant: key.Tenant, Api: key.API}
+		l.byAPI[api] = &command.APICounts{Tenant: key.Tenant, Api: key.API, ApiCreatedAt: key.createdAt}
 		l.apis = append(l.apis, l.byAPI[api])
 		l.grow(proto.Size(l.byAPI[api]) + framing)
 	}
+
+	change.Caller = key.Caller
+	change.Sandbox = key.Sandbox
 	l.byAPI[api].Changes = append(l.byAPI[api].Changes, change)
 	l.changes[key] = append(l.changes[key], change)
-	l.batch.keys[key] = true
+	l.batch.keys[key.Key] = true
 }
 
 // addCalls adds what c counts against its plan.
-func (l *lane) addCalls(c *wire.Count) {
-	l.update(c.CountKey, c.Hour, c.Plan, c.Round, func(change *state.CountChange) {
+func (l *lane) addCalls(key datedKey, c *wire.Count) {
+	blank := &state.CountChange{Hour: &state.UsageInterval{Start: c.Hour}, Plan: c.Plan, Round: c.Round}
+	fits := func(change *state.CountChange) bool {
+		return change.GetPlan() == c.Plan && change.GetRound() == c.Round
+	}
+	l.update(key, blank, fits, func(change *state.CountChange) {
 		change.Calls = max(plans.Sum(change.GetCalls(), c.Calls-c.Returned), -plans.MaxAmount)
 		change.ModelTokens = plans.Sum(change.GetModelTokens(), c.ModelTokens)
 		change.MeanTokens = cmp.Or(c.MeanTokens, change.GetMeanTokens())
@@ -122,31 +148,42 @@ func (l *lane) addCalls(c *wire.Count) {
 	})
 }
 
-// addUsage adds c to the usage of its caller, or else to that of its API's other callers.
-func (l *lane) addUsage(v *state.View, api *state.API, c *wire.Count, now time.Time) error {
+// addUsage adds c to the usage of its caller, or else to that of its API's other callers. api is nil if it is deleted.
+func (l *lane) addUsage(v *state.View, api *state.API, book *state.UsageBook, c *wire.Count, now time.Time) error {
 	if c.Figures == (plans.Figures{}) {
 		return nil
 	}
 
-	key := c.CountKey
-	isNamed, err := l.hasOwnUsage(v, api, c)
+	key := dateKey(v, c.CountKey, book)
+	found, err := l.findSubscription(v, api, c.CountKey)
 	if err != nil {
 		return err
 	}
+	isNamed := found != nil
+	if !isNamed {
+		if isNamed, err = l.hasOwnUsage(v, api, book, c); err != nil {
+			return err
+		}
+	}
 
 	more := &state.Interval{Figures: c.Figures, Models: c.Models}
+	if v.Counters().Level < 2 { // cache writes are a part of the input, so nothing is lost
+		for i := range more.Models {
+			more.Models[i].CacheWrite = 0
+		}
+	}
 	var refusals []*state.LatestRefusal
 	if isNamed {
-		more.Plan = c.Plan
-		if found := l.batch.subscriptions[key]; more.Plan == "" && found.IsActive() {
-			more.Plan = api.PlanNameOf(found)
-		}
+		more.Plan = findBilledPlan(api, found, c)
 		refusals = readRefusals(c, now)
 	} else {
 		key.Caller = plans.Others
 	}
 
-	l.update(key, c.Hour, "", 0, func(change *state.CountChange) {
+	fits := func(change *state.CountChange) bool {
+		return change.GetHour().GetPlan() == more.Plan || !hasUsage(change)
+	}
+	l.update(key, &state.CountChange{Hour: &state.UsageInterval{Start: c.Hour}}, fits, func(change *state.CountChange) {
 		sum := change.GetHour().Interval()
 		sum.Add(more)
 		change.Hour = sum.Record()
@@ -155,34 +192,61 @@ func (l *lane) addUsage(v *state.View, api *state.API, c *wire.Count, now time.T
 	return nil
 }
 
-// hasOwnUsage reports whether the usage names the caller of c. That is so for a subscriber and for an application that was admitted,
-// although either may be gone by now.
-func (l *lane) hasOwnUsage(v *state.View, api *state.API, c *wire.Count) (bool, error) {
+func hasUsage(change *state.CountChange) bool { return change.GetHour().Figures() != plans.Figures{} }
+
+// findBilledPlan returns the plan in whose row c belongs. A gateway names none for a refusal, nor one of format 1 for a public operation.
+func findBilledPlan(api *state.API, found *state.Subscription, c *wire.Count) string {
+	plan := cmp.Or(c.UsagePlan, c.Plan)
+	isUnstated := plan == "" && (c.APICreatedAt == 0 || !c.Figures.WasAdmitted())
+	if isUnstated && found.IsActive() {
+		return api.PlanNameOf(found)
+	}
+	return plan
+}
+
+// findSubscription returns a caller's subscription in any state, or nil. api is nil if it is deleted.
+func (l *lane) findSubscription(v *state.View, api *state.API, key plans.Key) (found *state.Subscription, err error) {
+	if api == nil || key.Caller == plans.Others || plans.IsUser(key.Caller) {
+		return nil, nil
+	}
+
+	found, isKnown := l.batch.subscriptions[key]
+	if !isKnown {
+		if found, err = v.Subscription(key.Tenant, key.API, key.Caller); err != nil {
+			return nil, err
+		}
+		l.batch.subscriptions[key] = found
+	}
+	return found, nil
+}
+
+// hasOwnUsage reports whether the usage names a caller without a subscription. That is so for a former subscriber, for an application
+// that was admitted, and for the tenant's own callers of an open API after its sunset. api is nil if it is deleted.
+func (l *lane) hasOwnUsage(v *state.View, api *state.API, book *state.UsageBook, c *wire.Count) (bool, error) {
 	if c.Caller == plans.Others || plans.IsUser(c.Caller) {
 		return false, nil
 	}
 
-	found, isKnown := l.batch.subscriptions[c.CountKey]
-	if !isKnown {
-		var err error
-		if found, err = v.Subscription(c.Tenant, c.API, c.Caller); err != nil {
-			return false, err
-		}
-		l.batch.subscriptions[c.CountKey] = found
+	isOpen := api.IsOpen()
+	if api == nil {
+		isOpen = book.GetWasOpen()
 	}
-
 	_, application := subscription.ApplicationIn(c.Caller)
 	wasAdmitted := c.Figures != plans.Figures{Refused: c.Figures.Refused}
-	named := application != "" || !api.IsOpen() // otherwise it may be any of the world's clients
-	if found != nil || wasAdmitted && named {
+	if wasAdmitted && (application != "" || !isOpen) { // otherwise it may be any of the world's clients
 		return true, nil
 	}
 
-	used := func(change *state.CountChange) bool { return change.GetHour().Figures() != plans.Figures{} }
-	if slices.ContainsFunc(l.changes[c.CountKey], used) {
+	manager, client := subscription.ClientIn(c.Caller)
+	isOurs := application != "" || manager == 0 && v.Client(c.Tenant, client) != nil
+	isAfterSunset := slices.ContainsFunc(c.Refusals, func(r wire.LatestRefusal) bool { return r.Reason == string(core.APISunset) })
+	if isOpen && isOurs && isAfterSunset || slices.ContainsFunc(l.changes[dateKey(v, c.CountKey, book)], hasUsage) {
 		return true, nil
 	}
-	earlier, err := v.RunningUsage(c.CountKey)
+
+	stored := c.CountKey
+	stored.API = book.RowName(c.API)
+	earlier, err := v.RunningUsage(stored)
 	return earlier != nil, err
 }
 
@@ -199,7 +263,7 @@ func readRefusals(c *wire.Count, now time.Time) (refusals []*state.LatestRefusal
 // buildCommand returns the command for the next lanes of a sealed batch, without its reports.
 func (b *batch) buildCommand() *command.RecordCounts {
 	c := &command.RecordCounts{}
-	byAPI := map[API]*command.APICounts{}
+	byAPI := map[datedAPI]*command.APICounts{}
 	size := 0
 	for i := b.logged; i < state.CountLanes; i++ {
 		l := b.lanes[i]
@@ -213,9 +277,9 @@ func (b *batch) buildCommand() *command.RecordCounts {
 
 		size += l.size
 		for _, at := range l.apis {
-			api := API{at.GetTenant(), at.GetApi()}
+			api := datedAPI{API{at.GetTenant(), at.GetApi()}, at.GetApiCreatedAt()}
 			if byAPI[api] == nil {
-				byAPI[api] = &command.APICounts{Tenant: api.Tenant, Api: api.Name}
+				byAPI[api] = &command.APICounts{Tenant: api.Tenant, Api: api.Name, ApiCreatedAt: api.createdAt}
 				c.Apis = append(c.Apis, byAPI[api])
 			}
 			byAPI[api].Changes = append(byAPI[api].Changes, at.GetChanges()...)

@@ -65,6 +65,7 @@ type question struct {
 	Report   *Report `json:",omitempty"`
 	Usage    *Query  `json:",omitempty"`
 	Unlogged *Query  `json:",omitempty"`
+	Called   *Query  `json:",omitempty"`
 	Flush    bool    `json:",omitempty"`
 }
 
@@ -107,6 +108,8 @@ func (s *Service) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 		answer, err = s.readHere(ctx, q.Usage)
 	case q.Unlogged != nil:
 		answer, err = s.listUnloggedHere(ctx, q.Unlogged)
+	case q.Called != nil:
+		answer, err = s.listCalledHere(ctx, q.Called)
 	case q.Flush:
 		answer, err = struct{}{}, s.Log(ctx)
 	default:

@@ -24,12 +24,14 @@ const monthLayout = "2006-01"
 // Statement holds one month of an API's usage, for a bill.
 type Statement struct {
 	tenant, api string
-	month       int64 // its start
-	lines       map[plans.Key]*line
+	month       int64                             // its start
+	lines       map[plans.Key][]*line             // one for each plan
+	names       map[plans.Key]*state.RunningUsage // with the names and owners that are logged
 }
 
 // line is a row of a Statement.
 type line struct {
+	key                   plans.Key
 	usage                 state.Interval
 	name                  string
 	ownerID               string // in the form of Application.owner
@@ -38,15 +40,10 @@ type line struct {
 	owner, keyType        string
 }
 
-// ReadStatement returns a month such as "2027-01" of an API, up to the gateways' latest reports. Only what is not logged yet comes from
-// the leader. The error is a *validation.FieldError for a month of which no usage is kept, or ErrNoLeader.
-func (s *Service) ReadStatement(ctx context.Context, api *state.API, month string) (*Statement, error) {
-	start, err := parseMonth(month, s.cfg.Now().Unix())
-	if err != nil {
-		return nil, err
-	}
-
-	q := &Query{Tenant: api.GetTenant(), API: api.GetName(), By: plans.Month}
+// ReadStatement returns the month that begins at start, up to the gateways' latest reports. createdAt tells the API from others of its
+// name, in milliseconds. Only what is not logged yet comes from the leader. The error is ErrNoLeader if that does not answer.
+func (s *Service) ReadStatement(ctx context.Context, of API, createdAt, start int64) (*Statement, error) {
+	q := &Query{Tenant: of.Tenant, API: of.Name, By: plans.Month, CreatedAt: createdAt}
 	recent, err := askLeader(ctx, s, question{Unlogged: q}, func() (*unlogged, error) { return s.listUnloggedHere(ctx, q) })
 	if err != nil {
 		return nil, err
@@ -56,23 +53,27 @@ func (s *Service) ReadStatement(ctx context.Context, api *state.API, month strin
 		return nil, err
 	}
 
-	out := &Statement{tenant: q.Tenant, api: q.API, month: start, lines: map[plans.Key]*line{}}
+	out := &Statement{
+		tenant: q.Tenant, api: q.API, month: start, lines: map[plans.Key][]*line{}, names: map[plans.Key]*state.RunningUsage{},
+	}
 	if err := recent.collect(v, q, out); err != nil {
 		return nil, err
 	}
-	if err := out.addIdleSubscribers(v, api); err != nil {
+	out.foldRefusals()
+	if err := out.addIdleSubscribers(v, createdAt); err != nil {
 		return nil, err
 	}
-	for key, l := range out.lines {
-		if err := l.describe(v, key); err != nil {
+	for _, l := range out.listLines() {
+		if err := l.describe(v, out.names[l.key]); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// parseMonth returns the start of a month whose usage is kept.
-func parseMonth(text string, now int64) (int64, error) {
+// ParseMonth returns the start of a month such as "2027-01". The error is a *validation.FieldError unless its usage is kept.
+func (s *Service) ParseMonth(text string) (int64, error) {
+	now := s.cfg.Now().Unix()
 	oldest := plans.Month.Shift(now, 1-plans.Month.Retention())
 	month, err := time.Parse(monthLayout, text)
 	if err != nil || month.Unix() < oldest || month.Unix() > now {
@@ -90,23 +91,44 @@ func (s *Statement) addIntervals(key plans.Key, intervals []state.Interval) {
 		if in.Start < s.month || in.Start >= end || in.Figures == (plans.Figures{}) {
 			continue
 		}
-		if s.lines[key] == nil {
-			s.lines[key] = &line{}
+
+		at := slices.IndexFunc(s.lines[key], func(l *line) bool { return l.usage.Plan == in.Plan })
+		if at < 0 {
+			at = len(s.lines[key])
+			s.lines[key] = append(s.lines[key], &line{key: key})
 		}
-		s.lines[key].usage.Add(in)
+		s.lines[key][at].usage.Add(in)
 	}
 }
 
 func (s *Statement) addLatest(key plans.Key, latest *state.RunningUsage) {
-	if l := s.lines[key]; l != nil && latest.GetName() != "" {
-		l.name = latest.GetName()
-		l.ownerID = latest.GetOwner()
+	if latest.GetName() != "" {
+		s.names[key] = latest
 	}
 }
 
+// foldRefusals adds the refusals that came without a plan, as after a block, to another row of their caller.
+func (s *Statement) foldRefusals() {
+	for key, lines := range s.lines {
+		slices.SortFunc(lines, func(a, b *line) int { return strings.Compare(a.usage.Plan, b.usage.Plan) })
+		if first := &lines[0].usage; len(lines) > 1 && first.Plan == "" && !first.Figures.WasAdmitted() {
+			lines[1].usage.Add(first)
+			s.lines[key] = lines[1:]
+		}
+	}
+}
+
+func (s *Statement) listLines() []*line {
+	return slices.Concat(slices.Collect(maps.Values(s.lines))...)
+}
+
 // addIdleSubscribers adds the active subscriptions that are older than the month's end and have made no call in it. A plan may have
-// a price even so.
-func (s *Statement) addIdleSubscribers(v *state.View, api *state.API) error {
+// a price even so. A deleted API has none.
+func (s *Statement) addIdleSubscribers(v *state.View, createdAt int64) error {
+	api, err := v.API(s.tenant, s.api)
+	if api.GetCreatedAt() != createdAt {
+		return err
+	}
 	all, err := v.SubscriptionsTo(s.tenant, s.api)
 	if err != nil {
 		return err
@@ -124,13 +146,16 @@ func (s *Statement) addIdleSubscribers(v *state.View, api *state.API) error {
 		if found.Terms().GetSandboxOnly() {
 			key = sandbox
 		}
-		s.lines[key] = &line{usage: state.Interval{Plan: api.PlanNameOf(found)}}
+		s.lines[key] = []*line{{key: key, usage: state.Interval{Plan: api.PlanNameOf(found)}}}
 	}
 	return nil
 }
 
-// describe says who the caller of a line is.
-func (l *line) describe(v *state.View, key plans.Key) error {
+// describe says who the caller of a line is. logged names an application that is gone, and may be nil.
+func (l *line) describe(v *state.View, logged *state.RunningUsage) error {
+	key := l.key
+	l.name = logged.GetName()
+	l.ownerID = logged.GetOwner()
 	l.keyType = subscription.KeyType(key.Sandbox)
 	if key.Caller == plans.Others {
 		l.name = "(all other callers)"
@@ -203,24 +228,39 @@ func figureColumn(name string, figure func(plans.Figures) int64) column {
 	return column{name, func(l *line) string { return strconv.FormatInt(figure(l.usage.Figures), 10) }}
 }
 
-// tokenColumns returns the columns for the tokens of the models that isCounted selects.
-func tokenColumns(suffix string, isCounted func(model string) bool) []column {
-	kind := func(name string, pick func(plans.Tokens) int64) column {
-		return column{name + suffix, func(l *line) string {
-			var sum int64
-			for _, use := range l.usage.Models {
-				if isCounted(use.Model) {
-					sum = plans.Sum(sum, pick(use.Tokens))
-				}
+// tokenColumn returns a column that sums one kind of tokens, of the models that isCounted selects.
+func tokenColumn(name string, pick func(plans.Tokens) int64, isCounted func(model string) bool) column {
+	return column{name, func(l *line) string {
+		var sum int64
+		for _, use := range l.usage.Models {
+			if isCounted(use.Model) {
+				sum = plans.Sum(sum, pick(use.Tokens))
 			}
-			return strconv.FormatInt(sum, 10)
-		}}
+		}
+		return strconv.FormatInt(sum, 10)
+	}}
+}
+
+// listTokenColumns returns the columns for all models, and for each of those that plans list. Cache writes come after all other kinds,
+// and their sum is the last.
+func listTokenColumns(listed []string) []column {
+	var columns, writes []column
+	add := func(suffix string, isCounted func(model string) bool) {
+		columns = append(columns,
+			tokenColumn("input_tokens"+suffix, func(t plans.Tokens) int64 { return t.Input }, isCounted),
+			tokenColumn("output_tokens"+suffix, func(t plans.Tokens) int64 { return t.Output }, isCounted),
+			tokenColumn("cached_tokens"+suffix, func(t plans.Tokens) int64 { return t.Cached }, isCounted))
+		writes = append(writes, tokenColumn("cache_write_tokens"+suffix, func(t plans.Tokens) int64 { return t.CacheWrite }, isCounted))
 	}
-	return []column{
-		kind("input_tokens", func(t plans.Tokens) int64 { return t.Input }),
-		kind("output_tokens", func(t plans.Tokens) int64 { return t.Output }),
-		kind("cached_tokens", func(t plans.Tokens) int64 { return t.Cached }),
+
+	add("", func(string) bool { return true })
+	for _, name := range listed {
+		add(":"+name, func(model string) bool { return model == name })
 	}
+	if len(listed) > 0 {
+		add(":(other models)", func(model string) bool { return model == plans.OtherModels })
+	}
+	return slices.Concat(columns, writes[1:], writes[:1])
 }
 
 // listColumns returns the columns. Those for model tokens follow the others, and only in a month that has any.
@@ -245,7 +285,7 @@ func (s *Statement) listColumns() []column {
 	}
 
 	models := map[string]bool{}
-	for _, l := range s.lines {
+	for _, l := range s.listLines() {
 		for _, use := range l.usage.Models {
 			models[use.Model] = true
 		}
@@ -257,39 +297,33 @@ func (s *Statement) listColumns() []column {
 	columns = append(columns,
 		figureColumn("model_tokens", func(f plans.Figures) int64 { return f.ModelTokens }),
 		figureColumn("estimated_tokens", func(f plans.Figures) int64 { return f.EstimatedTokens }))
-	columns = append(columns, tokenColumns("", func(string) bool { return true })...)
 
 	delete(models, plans.OtherModels)
-	if len(models) == 0 {
-		return columns
-	}
-	for _, name := range slices.Sorted(maps.Keys(models)) {
-		columns = append(columns, tokenColumns(":"+name, func(model string) bool { return model == name })...)
-	}
-	return append(columns, tokenColumns(":(other models)", func(model string) bool { return model == plans.OtherModels })...)
+	return append(columns, listTokenColumns(slices.Sorted(maps.Keys(models)))...)
 }
 
 // WriteCSV writes the statement as CSV (RFC 4180), with the names of its columns in the first line. The rows are sorted by name, and
 // all other callers come last.
 func (s *Statement) WriteCSV(to io.Writer) error {
-	keys := slices.SortedFunc(maps.Keys(s.lines), func(a, b plans.Key) int {
+	lines := s.listLines()
+	slices.SortFunc(lines, func(a, b *line) int {
 		switch {
-		case a.Caller == b.Caller:
-			return strings.Compare(s.lines[a].keyType, s.lines[b].keyType)
-		case a.Caller == plans.Others:
+		case a.key.Caller == b.key.Caller:
+			return cmp.Or(strings.Compare(a.keyType, b.keyType), strings.Compare(a.usage.Plan, b.usage.Plan))
+		case a.key.Caller == plans.Others:
 			return 1
-		case b.Caller == plans.Others:
+		case b.key.Caller == plans.Others:
 			return -1
 		}
-		return cmp.Or(strings.Compare(s.lines[a].name, s.lines[b].name), strings.Compare(a.Caller, b.Caller))
+		return cmp.Or(strings.Compare(a.name, b.name), strings.Compare(a.key.Caller, b.key.Caller))
 	})
 
 	columns := s.listColumns()
-	records := make([][]string, 1+len(keys))
+	records := make([][]string, 1+len(lines))
 	for _, c := range columns {
 		records[0] = append(records[0], defuseCell(c.name))
-		for i, key := range keys {
-			records[1+i] = append(records[1+i], defuseCell(c.cell(s.lines[key])))
+		for i, l := range lines {
+			records[1+i] = append(records[1+i], defuseCell(c.cell(l)))
 		}
 	}
 	return csv.NewWriter(to).WriteAll(records)

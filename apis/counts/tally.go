@@ -29,6 +29,8 @@ const (
 	maxSealed = 32
 	// usedUpPage limits the used-up counts in one answer.
 	usedUpPage = 1000
+	// clockSkew allows for the leader's clock being behind the cluster's time.
+	clockSkew = 100 * time.Millisecond
 	// maxClockLead is how far a gateway's clock may be ahead before its counts are moved to the present.
 	maxClockLead = 5 * time.Minute
 )
@@ -48,20 +50,22 @@ type tally struct {
 	usedUp    []usedUp // in the order of their positions
 	position  uint64
 
-	head uint64 // of the state from which apis was read
-	apis map[[2]string]*offer
+	head  uint64 // of the state from which apis was read
+	apis  map[[2]string]*offer
+	books map[[2]string][]*state.UsageBook // of the names at which a deleted API was called
 }
 
 // total says what a caller with a plan has used at all gateways.
 type total struct {
-	round    int64
-	plan     *plans.Plan // under which it has last called
-	used     plans.Used
-	fullAt   time.Time // of the rate's bucket
-	seenAt   time.Time
-	position uint64 // in tally.usedUp
-	models   modelCalls
-	head     uint64 // of the state in which the round was last looked up
+	apiCreatedAt int64
+	round        int64
+	plan         *plans.Plan // under which it has last called
+	used         plans.Used
+	fullAt       time.Time // of the rate's bucket
+	seenAt       time.Time
+	position     uint64 // in tally.usedUp
+	models       modelCalls
+	head         uint64 // of the state in which the round was last looked up
 
 	seenBy   *reporter // that has last counted or asked
 	isShared bool      // several gateways know it, and must hear of each change
@@ -89,6 +93,7 @@ type reporter struct {
 type offer struct {
 	api   *state.API // only its creation time, its plans and whether it is open
 	plans map[string]*plans.Plan
+	book  *state.UsageBook
 }
 
 // newTally starts from the stored counts. It loads those that are used up, so that gateways which start later learn of them.
@@ -105,7 +110,10 @@ func newTally(v *state.View, term uint64, now time.Time) (*tally, error) {
 			return err
 		}
 		if plan := o.plans[c.GetPlan()]; plan != nil && plan.IsUsedUp(c.Used(), now.Unix()) {
-			t.totals[key] = &total{round: c.GetRound(), plan: plan, used: c.Used(), models: modelCalls{mean: c.GetMeanTokens()}}
+			t.totals[key] = &total{
+				apiCreatedAt: o.api.GetCreatedAt(), round: c.GetRound(), plan: plan, used: c.Used(),
+				models: modelCalls{mean: c.GetMeanTokens()},
+			}
 			t.announce(key)
 		}
 		return nil
@@ -123,6 +131,7 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 	if t.apis == nil || v.Head() > t.head {
 		t.head = v.Head()
 		t.apis = map[[2]string]*offer{}
+		t.books = map[[2]string][]*state.UsageBook{}
 	}
 
 	name := [2]string{key.Tenant, key.API}
@@ -139,6 +148,9 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 	}
 
 	o := &offer{plans: map[string]*plans.Plan{}}
+	if o.book, err = v.UsageBook(key.Tenant, key.API, api.GetCreatedAt()); err != nil {
+		return nil, err
+	}
 	o.api = &state.API{
 		CreatedAt: api.GetCreatedAt(), Subscription: api.GetSubscription(), Plans: api.GetPlans(), DefaultPlan: api.GetDefaultPlan(),
 	}
@@ -248,7 +260,8 @@ var reasonForm = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
 func isWellFormed(c *wire.Count) bool {
 	const maxName = 255
-	fits := max(len(c.Tenant), len(c.API), len(c.Plan)) <= maxName && max(len(c.Caller), len(c.Holder)) <= wire.MaxCallerBytes
+	fits := max(len(c.Tenant), len(c.API), len(c.Plan), len(c.UsagePlan)) <= maxName &&
+		max(len(c.Caller), len(c.Holder)) <= wire.MaxCallerBytes
 	areCounts := c.Figures.IsValid() && c.Models.IsValid() && plans.AreCounts(c.Calls, c.Returned, c.ModelTokens, c.FirstAgeUS, c.MeanTokens)
 	return fits && areCounts && c.Hour >= 3600
 }
@@ -285,7 +298,7 @@ func (t *tally) countPeers(r *reporter, now time.Time) int {
 // add adds one item of a report, which was collected at the time madeAt, to its total and to the batch.
 func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeAt, now time.Time) error {
 	o, err := t.findOffer(v, c.CountKey)
-	if o == nil {
+	if err != nil {
 		return err
 	}
 
@@ -293,6 +306,17 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 		c.Hour = now.Unix()
 	}
 	c.Hour = plans.Hour.Start(c.Hour)
+
+	book, err := t.findBook(v, o, c, madeAt)
+	if book == nil {
+		return err
+	}
+	if o == nil || book != o.book { // a deleted API has no limits to keep
+		if c.Holder != "" || c.APICreatedAt == 0 && !c.Figures.WasAdmitted() { // gateways refuse at its route while it is in the bin
+			return nil
+		}
+		return b.addUsage(v, nil, book, c, now)
+	}
 
 	if plan := o.plans[c.Plan]; plan != nil && c.Caller != plans.Others {
 		sum, err := t.findTotal(v, o, c, now)
@@ -309,7 +333,7 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 		}
 		if sum.round == c.Round {
 			sum.add(c, first, now)
-			b.addCalls(c)
+			b.addCalls(dateKey(v, c.CountKey, book), c)
 		}
 
 		news := c.Calls+c.ModelTokens > 0 || sum.position == 0
@@ -323,14 +347,51 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 	if c.Holder != "" {
 		return nil
 	}
-	return b.addUsage(v, o.api, c, now)
+	return b.addUsage(v, o.api, book, c, now)
+}
+
+// findBook returns the book of the API that c was counted at, or nil. inUse has its name now, and may be nil.
+func (t *tally) findBook(v *state.View, inUse *offer, c *wire.Count, madeAt time.Time) (*state.UsageBook, error) {
+	// A gateway of format 1 does not say which API it means. That one is no younger than the count's round, or than the count.
+	latest := min(madeAt.Add(clockSkew).UnixMilli(), plans.Hour.End(c.Hour)*1000)
+	if c.Plan != "" {
+		latest = c.Round
+	}
+	fits := func(book *state.UsageBook) bool {
+		return book.GetApiCreatedAt() == c.APICreatedAt || c.APICreatedAt == 0 && book.GetApiCreatedAt() <= latest
+	}
+	if inUse != nil && fits(inUse.book) {
+		return inUse.book, nil
+	}
+
+	name := [2]string{c.Tenant, c.API}
+	books, isKnown := t.books[name]
+	if !isKnown {
+		var err error
+		if books, err = v.UsageBooks(c.Tenant, c.API); err != nil {
+			return nil, err
+		}
+		if len(books) > 0 { // a gateway can make up any number of names
+			t.books[name] = books
+		}
+	}
+	for _, book := range slices.Backward(books) {
+		if fits(book) {
+			return book, nil
+		}
+	}
+
+	if inUse != nil && c.APICreatedAt == 0 {
+		return inUse.book, nil
+	}
+	return nil, nil
 }
 
 // findTotal returns the total for c. A later round in c begins it at zero, and its round is later than c's if a reset has overtaken c.
 func (t *tally) findTotal(v *state.View, o *offer, c *wire.Count, now time.Time) (*total, error) {
 	sum := t.totals[c.CountKey]
-	if sum == nil {
-		sum = &total{round: -1, plan: &plans.Plan{}}
+	if sum == nil || sum.apiCreatedAt != o.api.GetCreatedAt() {
+		sum = &total{apiCreatedAt: o.api.GetCreatedAt(), round: -1, plan: &plans.Plan{}}
 	}
 
 	if sum.round < 0 || sum.head != v.Head() { // a reset moves the head

@@ -26,8 +26,11 @@ type unloggedHour struct {
 }
 
 func (s *Service) listUnloggedHere(ctx context.Context, q *Query) (*unlogged, error) {
-	t, _, err := s.findTally(ctx)
+	t, v, err := s.findTally(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := q.findAPI(v); err != nil {
 		return nil, err
 	}
 	return t.listUnlogged(q), nil
@@ -45,7 +48,12 @@ func (t *tally) listUnlogged(q *Query) *unlogged {
 			if l == nil || i < b.logged {
 				continue
 			}
-			for _, c := range l.byAPI[API{q.Tenant, q.API}].GetChanges() {
+			api := API{q.Tenant, q.API}
+			changes := l.byAPI[datedAPI{api, q.CreatedAt}].GetChanges()
+			if q.CreatedAt != 0 && q.isInUse { // from before the feature level has risen
+				changes = slices.Concat(l.byAPI[datedAPI{API: api}].GetChanges(), changes)
+			}
+			for _, c := range changes {
 				if q.covers(c.GetCaller(), c.GetSandbox()) {
 					copied.Hours = append(copied.Hours, unloggedHour{i, c.GetCaller(), c.GetSandbox(), c.GetHour(), slices.Clone(c.GetRefusals())})
 				}
@@ -56,7 +64,7 @@ func (t *tally) listUnlogged(q *Query) *unlogged {
 	return out
 }
 
-// collector takes the usage that a query has found. Of one caller, it gets the intervals of each start in the order of their calls.
+// collector takes the usage that a query has found. It may get several intervals of one caller with the same start.
 type collector interface {
 	// addIntervals takes hours, or intervals of the query's kind. The slice is valid only during the call.
 	addIntervals(key plans.Key, intervals []state.Interval)
@@ -66,14 +74,20 @@ type collector interface {
 
 // collect passes the stored usage and u to a collector, each call once. The state of v must be at least as new as u.
 func (u *unlogged) collect(v *state.View, q *Query, to collector) error {
+	book, err := v.UsageBook(q.Tenant, q.API, q.CreatedAt)
+	if err != nil {
+		return err
+	}
+	rowName := book.RowName(q.API)
+
 	stored, err := v.OpenUsage()
 	if err != nil {
 		return err
 	}
 	defer stored.Close()
 
-	err = stored.EachFinished(q.Tenant, q.API, q.Holder, q.By, func(key plans.Key, intervals []state.Interval) {
-		if q.covers(key.Caller, key.Sandbox) {
+	err = stored.EachFinished(q.Tenant, rowName, q.Holder, q.By, func(key plans.Key, intervals []state.Interval) {
+		if key.API = q.API; q.covers(key.Caller, key.Sandbox) {
 			to.addIntervals(key, intervals)
 		}
 	})
@@ -81,8 +95,8 @@ func (u *unlogged) collect(v *state.View, q *Query, to collector) error {
 		return err
 	}
 
-	err = stored.EachRunning(q.Tenant, q.API, q.Holder, func(key plans.Key, running *state.RunningUsage) {
-		if q.covers(key.Caller, key.Sandbox) {
+	err = stored.EachRunning(q.Tenant, rowName, q.Holder, func(key plans.Key, running *state.RunningUsage) {
+		if key.API = q.API; q.covers(key.Caller, key.Sandbox) {
 			to.addIntervals(key, []state.Interval{*running.By(q.By).Interval()})
 			to.addLatest(key, running)
 		}

@@ -25,6 +25,17 @@ type Query struct {
 	By                  plans.Period
 	KeyType             string // "": both
 	Limit               int    // of an API's subscribers
+	CreatedAt           int64  // of the API, in milliseconds; 0: the one in use
+
+	isInUse bool
+}
+
+// findAPI settles which API of its name the query means.
+func (q *Query) findAPI(v *state.View) error {
+	api, err := v.API(q.Tenant, q.API)
+	q.CreatedAt = cmp.Or(q.CreatedAt, api.GetCreatedAt())
+	q.isInUse = api != nil && q.CreatedAt == api.GetCreatedAt()
+	return err
 }
 
 // ParseQuery reads the parameters by, key_type and limit. The error is a *validation.FieldError.
@@ -119,7 +130,7 @@ type Subscriber struct {
 
 // ReadRecent returns the sum of an API's last 24 hours, as far as it is logged. Its work does not depend on the number of callers.
 func (s *Service) ReadRecent(v *state.View, api *state.API) (Sum, error) {
-	figures, err := v.RecentUsage(api.GetTenant(), api.GetName(), s.cfg.Now().Unix())
+	figures, err := v.RecentUsage(api, s.cfg.Now().Unix())
 	return sumOf(&state.Interval{Figures: figures}), err
 }
 
@@ -131,6 +142,10 @@ func (s *Service) Read(ctx context.Context, q *Query) (*Usage, error) {
 func (s *Service) readHere(ctx context.Context, q *Query) (*Usage, error) {
 	t, v, err := s.findTally(ctx)
 	if err != nil {
+		return nil, err
+	}
+
+	if err := q.findAPI(v); err != nil {
 		return nil, err
 	}
 
@@ -158,7 +173,7 @@ func (t *tally) findUsed(v *state.View, api *state.API, key plans.Key, round int
 	}
 
 	var sum total
-	if known := t.totals[key]; known != nil {
+	if known := t.totals[key]; known != nil && known.apiCreatedAt == api.GetCreatedAt() {
 		sum = *known
 	}
 	sum.beginRound(max(stored.GetRound(), api.GetCreatedAt()), stored.Used())

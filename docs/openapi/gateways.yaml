@@ -110,6 +110,7 @@ paths:
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
         - $ref: '#/components/parameters/CredentialsFor'
+        - $ref: '#/components/parameters/UnreportedSince'
         - $ref: '#/components/parameters/Process'
         - $ref: '#/components/parameters/Start'
         - {name: X-Keyraft-Kinds, in: header, description: 'The kinds of revocation that the gateway enforces, separated by commas. The default is `kinds`, or else all', schema: {type: string}}
@@ -150,6 +151,7 @@ paths:
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
         - $ref: '#/components/parameters/CredentialsFor'
+        - $ref: '#/components/parameters/UnreportedSince'
       responses:
         '200':
           description: The events after `since`. The server waits up to `wait` for new events
@@ -560,6 +562,7 @@ components:
     Start: {name: X-Keyraft-Start, in: header, description: 'Counts the starts of a process that keeps its ID across restarts. That ID must then be a secret of at least 20 characters', schema: {type: integer, minimum: 1}}
     FailMode: {name: X-Keyraft-Fail-Mode, in: header, description: 'How the gateway behaves when its revocation data is stale. If omitted, receipts assume `open`', schema: {type: string, enum: [closed, open]}}
     Bound: {name: X-Keyraft-Bound-Ms, in: header, description: "Age of the gateway's head, in milliseconds, at which its fail mode applies", schema: {type: integer, minimum: 1}}
+    UnreportedSince: {name: X-Keyraft-Unreported-Since, in: header, description: 'The Unix time since which the gateway has fallen behind with its counts. Statements say so', schema: {type: integer, format: int64}}
     CredentialsFor: {name: X-Keyraft-Credentials-For, in: header, description: 'The backends to which the gateway gives a credential, separated by spaces: names of APIs in percent-encoding, URLs, or `*`', schema: {type: string, maxLength: 2048}}
   headers:
     Also: {description: The event kinds from `also` that this response includes, schema: {type: string}}
@@ -726,6 +729,7 @@ components:
               version: {type: string}
               context: {type: string}
               address: {type: string, description: The URL at which clients call the API}
+              created_at: {type: integer, format: int64, description: 'In Unix milliseconds. It tells the usage of the API from that of others of its name'}
               succeeds: {type: string, description: 'Its earlier version, whose 410 may name it. Missing if it is hidden from some developers'}
               deprecation:
                 type: object
@@ -981,6 +985,8 @@ components:
         plan: {type: string, description: Under which the following have counted}
         round: {type: integer, format: int64}
         calls: {type: integer, format: int64}
+        api_created_at: {type: integer, format: int64, description: The `created_at` of the API that was called}
+        usage_plan: {type: string, description: 'The plan under which the calls were admitted, if that is not `plan`'}
         returned: {type: integer, format: int64, description: Calls that have failed and go back to the quota}
         model_tokens: {type: integer, format: int64}
         first_age_us: {type: integer, format: int64, description: 'Of the first of the calls, when the items were collected'}

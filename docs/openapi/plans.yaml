@@ -222,6 +222,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/UsageBy'
         - $ref: 'common.yaml#/components/parameters/UsageKeyType'
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}, description: The most subscribers to list}
+        - &created-at {name: created_at_ms, in: query, schema: {type: integer, format: int64}, description: 'Selects a deleted API of this name, from `/admin/v1/usage/deleted-apis`. By default it is the one in use, or else the one that was deleted last'}
       responses:
         '200':
           description: The usage
@@ -250,24 +251,72 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/RecentUsageList'}
         <<: *read-problems
+  /admin/v1/usage/deleted-apis:
+    get:
+      operationId: listDeletedAPIUsage
+      tags: [Plans]
+      summary: List the deleted APIs whose usage and statements are kept
+      description: An API developer gets her own while they are in the bin, unless a later API has had the name. A page may be short or empty.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+      responses:
+        '200':
+          description: One page of the list
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DeletedAPIUsageList'}
+        <<: *read-problems
+  /devportal/v1/applications/{id}/open-api-usage:
+    get:
+      operationId: listOpenAPIUsage
+      tags: [Plans]
+      summary: List what an application has used of open APIs with plans, and what is left of their limits
+      description: It has the APIs that the application has called without a subscription, by name.
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - {name: api, in: query, schema: {type: string}, description: Only this API}
+        - $ref: 'common.yaml#/components/parameters/UsageBy'
+        - $ref: 'common.yaml#/components/parameters/UsageKeyType'
+      responses:
+        '200':
+          description: The whole list
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpenAPIUsageList'}
+        <<: *read-problems
   /admin/v1/apis/{id}/statement:
     get:
       operationId: getAPIStatement
       tags: [Plans]
-      summary: Get one month of an API's usage as CSV, with a row for each subscriber and key type
+      summary: Get one month of an API's usage as CSV, with a row for each subscriber, key type and plan
       description: |-
         It includes those who have left. The columns are `month`, `api`, `name`, `owner`, `plan`, `key_type`, `served`, `failed`,
         `refused`, `throttled`, `application`, `owner_id`, `shared_by`, `client_id` and `key_manager`. In a month with model tokens,
-        columns for them follow.
+        columns for them follow, and `cache_write_tokens` is the last.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - {name: month, in: query, required: true, schema: {type: string}, description: 'One of the last 24 months of UTC, such as `2027-01`'}
+        - *created-at
       responses:
         '200':
           description: The statement, with the names of its columns in the first line
-          headers: *no-store
+          headers:
+            <<: *no-store
+            X-Keyraft-Unreported-Gateways:
+              description: How many gateways may hold calls of this month that they have not reported yet. Bill when it is 0
+              schema: {type: integer}
+            X-Keyraft-Created-At-Ms:
+              description: The `created_at_ms` of the API whose statement this is
+              schema: {type: integer, format: int64}
           content:
             text/csv:
               schema: {type: string}
@@ -342,6 +391,7 @@ components:
         input_tokens: {type: integer, format: int64, description: Without the cached ones}
         output_tokens: {type: integer, format: int64}
         cached_tokens: {type: integer, format: int64, description: Input that the provider has read from its cache}
+        cache_write_tokens: {type: integer, format: int64, description: 'The part of `input_tokens` that it has written to its cache; absent if there are none'}
     UsageFigures:
       type: object
       required: [accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
@@ -399,13 +449,38 @@ components:
     SubscriptionUsage:
       type: object
       required: [by, total, intervals, limits, refusals]
-      properties:
+      properties: &subscription-usage-fields
         by: {type: string, enum: [hour, day, month]}
         total: {$ref: '#/components/schemas/UsageFigures'}
         intervals: {type: array, items: {$ref: '#/components/schemas/UsageInterval'}, description: 'Oldest first, without gaps'}
         plan: {$ref: '#/components/schemas/PlanLimits'}
         limits: {type: array, items: {$ref: '#/components/schemas/UsageLimit'}}
         refusals: {type: array, items: {$ref: '#/components/schemas/UsageRefusal'}, description: 'The latest for each of up to five reasons and each key type, newest first'}
+    OpenAPIUsage:
+      type: object
+      description: The `SubscriptionUsage` of an application at an API that needs no subscription.
+      required: [api, by, total, intervals, limits, refusals]
+      properties:
+        <<: *subscription-usage-fields
+        api: {type: string}
+    OpenAPIUsageList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/OpenAPIUsage'}}
+    DeletedAPIUsage:
+      type: object
+      required: [api, created_at_ms]
+      properties:
+        api: {type: string}
+        created_at_ms: {type: integer, format: int64, description: 'When it was created, in Unix milliseconds, or 1 if that is not known. It tells the API from others of its name'}
+        deleted_at: {type: integer, format: int64, description: Unix seconds; absent if it is not known}
+    DeletedAPIUsageList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/DeletedAPIUsage'}}
+        next_cursor: {type: string}
     SubscriberUsage:
       type: object
       description: The sum of one subscription's intervals. It may have been deleted since.

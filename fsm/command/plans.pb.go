@@ -200,7 +200,7 @@ func (x *ResetCount) GetHolder() string {
 }
 
 // RecordCounts adds gateways' reports to the counts and the usage. It is rejected as stale unless it continues the logged reports of
-// each gateway, so it is safe to repeat. It skips APIs that no longer exist.
+// each gateway, so it is safe to repeat. A deleted API gets only its usage.
 type RecordCounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reports       []*ReportRange         `protobuf:"bytes,1,rep,name=reports,proto3" json:"reports,omitempty"`
@@ -336,6 +336,7 @@ type APICounts struct {
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
 	Changes       []*state.CountChange   `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	ApiCreatedAt  int64                  `protobuf:"varint,340,opt,name=api_created_at,json=apiCreatedAt,proto3" json:"api_created_at,omitempty"` // tells it from other APIs of its name; 0: the one in use
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -391,6 +392,13 @@ func (x *APICounts) GetChanges() []*state.CountChange {
 	return nil
 }
 
+func (x *APICounts) GetApiCreatedAt() int64 {
+	if x != nil {
+		return x.ApiCreatedAt
+	}
+	return 0
+}
+
 var File_fsm_command_plans_proto protoreflect.FileDescriptor
 
 const file_fsm_command_plans_proto_rawDesc = "" +
@@ -420,11 +428,12 @@ const file_fsm_command_plans_proto_rawDesc = "" +
 	"\breporter\x18\x01 \x01(\tR\breporter\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x123\n" +
-	"\x05ahead\x18\x04 \x03(\v2\x1d.keyraft.state.v1.LoggedLanesR\x05ahead\"n\n" +
+	"\x05ahead\x18\x04 \x03(\v2\x1d.keyraft.state.v1.LoggedLanesR\x05ahead\"\x95\x01\n" +
 	"\tAPICounts\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x127\n" +
-	"\achanges\x18\x03 \x03(\v2\x1d.keyraft.state.v1.CountChangeR\achangesB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\achanges\x18\x03 \x03(\v2\x1d.keyraft.state.v1.CountChangeR\achanges\x12%\n" +
+	"\x0eapi_created_at\x18\xd4\x02 \x01(\x03R\fapiCreatedAtB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_plans_proto_rawDescOnce sync.Once

@@ -102,7 +102,7 @@ func TestEarlierUsageKeepsItsHoursDaysAndMonths(t *testing.T) {
 	}
 
 	recent := plans.Figures{Accepted: 11, Refused: 2, Throttled: 3, ModelTokens: 4, EstimatedTokens: 1}
-	assert.Equal(t, recent, must(v.RecentUsage("t", "a", now)))
+	assert.Equal(t, recent, must(v.RecentUsage(&state.API{Tenant: "t", Name: "a"}, now)))
 }
 
 func TestApplicationsOfOneOwnerKeepWhatTheyHaveUsed(t *testing.T) {

@@ -102,14 +102,20 @@ func (b *Batch) setExpiring(key, value []byte, expiredAt, expiresAt int64) {
 	b.queueExpiry(expiresAt, key)
 }
 
-// DeleteCounts removes the counts and the usage of an API, so that a later one of its name has none.
-func (b *Batch) DeleteCounts(tenant, api string) {
-	for _, table := range []byte{tableCounts, tableRunningUsage, tableUsage} {
-		callers := must(lastParts(b.w.Scan, table, "", 1, tenant, api))
-		if len(callers) > 0 { // most calls find none, and each deleted range slows reads
-			prefix := storage.Key(table, tenant, api)
-			b.deleteRange(prefix, storage.PrefixEnd(prefix))
-		}
+// DeleteCounts removes what counts against the plans of an API, so that a later one of its name begins at zero.
+func (b *Batch) DeleteCounts(tenant, api string) { b.deleteRowsOfAPI(tableCounts, tenant, api) }
+
+// DeleteUsage removes the usage of an API that has no book.
+func (b *Batch) DeleteUsage(tenant, api string) {
+	b.deleteRowsOfAPI(tableRunningUsage, tenant, api)
+	b.deleteRowsOfAPI(tableUsage, tenant, api)
+}
+
+func (b *Batch) deleteRowsOfAPI(table byte, tenant, api string) {
+	callers := must(lastParts(b.w.Scan, table, "", 1, tenant, api))
+	if len(callers) > 0 { // most calls find none, and each deleted range slows reads
+		prefix := storage.Key(table, tenant, api)
+		b.deleteRange(prefix, storage.PrefixEnd(prefix))
 	}
 }
 

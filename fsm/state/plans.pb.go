@@ -537,7 +537,7 @@ func (x *RunningUsage) GetExpiresAt() int64 {
 // Usage holds the earlier hours, or days, or months of a RunningUsage.
 type Usage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Intervals     []*UsageInterval       `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`                   // sorted by time, without idle ones
+	Intervals     []*UsageInterval       `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`                   // sorted by time, without idle ones; a month has one for each plan
 	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -598,7 +598,7 @@ type UsageInterval struct {
 	ModelTokens     int64                  `protobuf:"varint,6,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
 	EstimatedTokens int64                  `protobuf:"varint,7,opt,name=estimated_tokens,json=estimatedTokens,proto3" json:"estimated_tokens,omitempty"`
 	Models          []*ModelUse            `protobuf:"bytes,8,rep,name=models,proto3" json:"models,omitempty"` // sorted by name
-	Plan            string                 `protobuf:"bytes,9,opt,name=plan,proto3" json:"plan,omitempty"`     // of the latest call; only months keep it
+	Plan            string                 `protobuf:"bytes,9,opt,name=plan,proto3" json:"plan,omitempty"`     // only months keep it; at feature level 1, that of the latest call
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -703,6 +703,7 @@ type ModelUse struct {
 	Input         int64                  `protobuf:"varint,2,opt,name=input,proto3" json:"input,omitempty"`
 	Output        int64                  `protobuf:"varint,3,opt,name=output,proto3" json:"output,omitempty"`
 	Cached        int64                  `protobuf:"varint,4,opt,name=cached,proto3" json:"cached,omitempty"`
+	CacheWrite    int64                  `protobuf:"varint,340,opt,name=cache_write,json=cacheWrite,proto3" json:"cache_write,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -765,6 +766,91 @@ func (x *ModelUse) GetCached() int64 {
 	return 0
 }
 
+func (x *ModelUse) GetCacheWrite() int64 {
+	if x != nil {
+		return x.CacheWrite
+	}
+	return 0
+}
+
+// UsageBook tells the usage of an API from that of others of its name, and outlives the API. An API gets one when it is first called
+// or deleted.
+type UsageBook struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ApiCreatedAt  int64                  `protobuf:"varint,340,opt,name=api_created_at,json=apiCreatedAt,proto3" json:"api_created_at,omitempty"` // milliseconds; 1 if the API was gone before it had a book
+	DeletedAt     int64                  `protobuf:"varint,341,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`            // milliseconds: when the API was last deleted, if that is known
+	IsLater       bool                   `protobuf:"varint,342,opt,name=is_later,json=isLater,proto3" json:"is_later,omitempty"`                  // another book had the name, so the keys of this one's rows have api_created_at too
+	ExpiresAt     int64                  `protobuf:"varint,343,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`            // seconds
+	WasOpen       bool                   `protobuf:"varint,344,opt,name=was_open,json=wasOpen,proto3" json:"was_open,omitempty"`                  // when it was deleted, the API needed no subscription
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageBook) Reset() {
+	*x = UsageBook{}
+	mi := &file_fsm_state_plans_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageBook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageBook) ProtoMessage() {}
+
+func (x *UsageBook) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_plans_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageBook.ProtoReflect.Descriptor instead.
+func (*UsageBook) Descriptor() ([]byte, []int) {
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *UsageBook) GetApiCreatedAt() int64 {
+	if x != nil {
+		return x.ApiCreatedAt
+	}
+	return 0
+}
+
+func (x *UsageBook) GetDeletedAt() int64 {
+	if x != nil {
+		return x.DeletedAt
+	}
+	return 0
+}
+
+func (x *UsageBook) GetIsLater() bool {
+	if x != nil {
+		return x.IsLater
+	}
+	return false
+}
+
+func (x *UsageBook) GetExpiresAt() int64 {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return 0
+}
+
+func (x *UsageBook) GetWasOpen() bool {
+	if x != nil {
+		return x.WasOpen
+	}
+	return false
+}
+
 // CountChange holds what gateways have reported for one caller and one hour.
 type CountChange struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -785,7 +871,7 @@ type CountChange struct {
 
 func (x *CountChange) Reset() {
 	*x = CountChange{}
-	mi := &file_fsm_state_plans_proto_msgTypes[9]
+	mi := &file_fsm_state_plans_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -797,7 +883,7 @@ func (x *CountChange) String() string {
 func (*CountChange) ProtoMessage() {}
 
 func (x *CountChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[9]
+	mi := &file_fsm_state_plans_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -810,7 +896,7 @@ func (x *CountChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountChange.ProtoReflect.Descriptor instead.
 func (*CountChange) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CountChange) GetCaller() string {
@@ -895,7 +981,7 @@ type CountReporter struct {
 
 func (x *CountReporter) Reset() {
 	*x = CountReporter{}
-	mi := &file_fsm_state_plans_proto_msgTypes[10]
+	mi := &file_fsm_state_plans_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +993,7 @@ func (x *CountReporter) String() string {
 func (*CountReporter) ProtoMessage() {}
 
 func (x *CountReporter) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[10]
+	mi := &file_fsm_state_plans_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1006,7 @@ func (x *CountReporter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReporter.ProtoReflect.Descriptor instead.
 func (*CountReporter) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CountReporter) GetLogged() uint64 {
@@ -955,7 +1041,7 @@ type LoggedLanes struct {
 
 func (x *LoggedLanes) Reset() {
 	*x = LoggedLanes{}
-	mi := &file_fsm_state_plans_proto_msgTypes[11]
+	mi := &file_fsm_state_plans_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1053,7 @@ func (x *LoggedLanes) String() string {
 func (*LoggedLanes) ProtoMessage() {}
 
 func (x *LoggedLanes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[11]
+	mi := &file_fsm_state_plans_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,7 +1066,7 @@ func (x *LoggedLanes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedLanes.ProtoReflect.Descriptor instead.
 func (*LoggedLanes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LoggedLanes) GetLanes() uint32 {
@@ -1067,12 +1153,22 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\fmodel_tokens\x18\x06 \x01(\x03R\vmodelTokens\x12)\n" +
 	"\x10estimated_tokens\x18\a \x01(\x03R\x0festimatedTokens\x122\n" +
 	"\x06models\x18\b \x03(\v2\x1a.keyraft.state.v1.ModelUseR\x06models\x12\x12\n" +
-	"\x04plan\x18\t \x01(\tR\x04plan\"f\n" +
+	"\x04plan\x18\t \x01(\tR\x04plan\"\x88\x01\n" +
 	"\bModelUse\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x14\n" +
 	"\x05input\x18\x02 \x01(\x03R\x05input\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\x03R\x06output\x12\x16\n" +
-	"\x06cached\x18\x04 \x01(\x03R\x06cached\"\xcd\x02\n" +
+	"\x06cached\x18\x04 \x01(\x03R\x06cached\x12 \n" +
+	"\vcache_write\x18\xd4\x02 \x01(\x03R\n" +
+	"cacheWrite\"\xaa\x01\n" +
+	"\tUsageBook\x12%\n" +
+	"\x0eapi_created_at\x18\xd4\x02 \x01(\x03R\fapiCreatedAt\x12\x1e\n" +
+	"\n" +
+	"deleted_at\x18\xd5\x02 \x01(\x03R\tdeletedAt\x12\x1a\n" +
+	"\bis_later\x18\xd6\x02 \x01(\bR\aisLater\x12\x1e\n" +
+	"\n" +
+	"expires_at\x18\xd7\x02 \x01(\x03R\texpiresAt\x12\x1a\n" +
+	"\bwas_open\x18\xd8\x02 \x01(\bR\awasOpen\"\xcd\x02\n" +
 	"\vCountChange\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x18\n" +
 	"\asandbox\x18\x02 \x01(\bR\asandbox\x123\n" +
@@ -1107,7 +1203,7 @@ func file_fsm_state_plans_proto_rawDescGZIP() []byte {
 	return file_fsm_state_plans_proto_rawDescData
 }
 
-var file_fsm_state_plans_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fsm_state_plans_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_fsm_state_plans_proto_goTypes = []any{
 	(*Plan)(nil),          // 0: keyraft.state.v1.Plan
 	(*Limit)(nil),         // 1: keyraft.state.v1.Limit
@@ -1118,9 +1214,10 @@ var file_fsm_state_plans_proto_goTypes = []any{
 	(*Usage)(nil),         // 6: keyraft.state.v1.Usage
 	(*UsageInterval)(nil), // 7: keyraft.state.v1.UsageInterval
 	(*ModelUse)(nil),      // 8: keyraft.state.v1.ModelUse
-	(*CountChange)(nil),   // 9: keyraft.state.v1.CountChange
-	(*CountReporter)(nil), // 10: keyraft.state.v1.CountReporter
-	(*LoggedLanes)(nil),   // 11: keyraft.state.v1.LoggedLanes
+	(*UsageBook)(nil),     // 9: keyraft.state.v1.UsageBook
+	(*CountChange)(nil),   // 10: keyraft.state.v1.CountChange
+	(*CountReporter)(nil), // 11: keyraft.state.v1.CountReporter
+	(*LoggedLanes)(nil),   // 12: keyraft.state.v1.LoggedLanes
 }
 var file_fsm_state_plans_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Plan.rate:type_name -> keyraft.state.v1.Limit
@@ -1137,7 +1234,7 @@ var file_fsm_state_plans_proto_depIdxs = []int32{
 	8,  // 11: keyraft.state.v1.UsageInterval.models:type_name -> keyraft.state.v1.ModelUse
 	7,  // 12: keyraft.state.v1.CountChange.hour:type_name -> keyraft.state.v1.UsageInterval
 	4,  // 13: keyraft.state.v1.CountChange.refusals:type_name -> keyraft.state.v1.LatestRefusal
-	11, // 14: keyraft.state.v1.CountReporter.ahead:type_name -> keyraft.state.v1.LoggedLanes
+	12, // 14: keyraft.state.v1.CountReporter.ahead:type_name -> keyraft.state.v1.LoggedLanes
 	15, // [15:15] is the sub-list for method output_type
 	15, // [15:15] is the sub-list for method input_type
 	15, // [15:15] is the sub-list for extension type_name
@@ -1157,7 +1254,7 @@ func file_fsm_state_plans_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_plans_proto_rawDesc), len(file_fsm_state_plans_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

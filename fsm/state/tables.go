@@ -115,9 +115,10 @@ const (
 	tableWebhooks              byte = 0x6b
 	tableRunningUsage          byte = 0x6c
 	tableAPIChanges            byte = 0x6d
+	tableUsageBooks            byte = 0x6e
 
 	// lastTable is the highest table number.
-	lastTable = tableAPIChanges
+	lastTable = tableUsageBooks
 )
 
 // memoryForm says whether the rows of a table are held in memory as well as on disk, and how.
@@ -243,6 +244,8 @@ var tables = []Table{
 	{Number: tableRunningUsage, Name: "running usage", Key: "tenant|api|caller|key type", Record: &RunningUsage{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
 	{Number: tableUsage, Name: "usage", Key: "tenant|api|period|caller|key type", Record: &Usage{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
+	{Number: tableUsageBooks, Name: "usage book", Key: "tenant|api|created:uint", Record: &UsageBook{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
 	{Number: tableSubscribers, Name: "subscriber", Key: "tenant|name", Record: &Subscriber{},
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},

@@ -13,7 +13,8 @@ import (
 )
 
 // A caller's usage has four rows. The usual change touches only the small one with the running hour, day and month. When one of these
-// is over, it moves to the row for its kind of period, and a query reads only that one beside the first.
+// is over, it moves to the row for its kind of period, and a query reads only that one beside the first. So does a month
+// when its caller changes her plan. In the keys of these rows, the API is a UsageBook.RowName.
 
 func usageKey(k plans.Key, by plans.Period) []byte {
 	return storage.Key(tableUsage, k.Tenant, k.API, string(by), k.Caller, subscription.KeyType(k.Sandbox))
@@ -26,10 +27,15 @@ func recentUsageKey(tenant, api string) []byte {
 	return storage.Key(tableUsage, tenant, api, "recent", "", "")
 }
 
-// RecentUsage returns the figures of all an API's callers in the running hour and the 23 before. now is in seconds. It reads one row
-// from disk.
-func (v *View) RecentUsage(tenant, api string, now int64) (sum plans.Figures, err error) {
-	u, err := rowAt(v, &Usage{}, tableUsage, tenant, api, "recent", "", "")
+// RecentUsage returns the figures of all an API's callers in the running hour and the 23 before. now is in seconds. It reads from
+// disk.
+func (v *View) RecentUsage(api *API, now int64) (sum plans.Figures, err error) {
+	book, err := v.UsageBook(api.GetTenant(), api.GetName(), api.GetCreatedAt())
+	if err != nil {
+		return sum, err
+	}
+
+	u, err := rowAt(v, &Usage{}, tableUsage, api.GetTenant(), book.RowName(api.GetName()), "recent", "", "")
 	for _, hour := range u.GetIntervals() {
 		if hour.GetStart() >= plans.Hour.Shift(now, 1-recentHours) {
 			sum = sum.Plus(hour.Figures())
@@ -48,7 +54,7 @@ func (b *Batch) AddRecentUsage(tenant, api string, changes []*CountChange, now i
 	for _, change := range changes {
 		hour := Interval{Start: change.GetHour().GetStart(), Figures: change.GetHour().Figures()}
 		if hour.Start >= oldest && hour.Figures != (plans.Figures{}) {
-			u.add(hour.Record())
+			u.add(hour.Record(), false)
 		}
 	}
 	if len(u.Intervals) == 0 {
@@ -83,9 +89,9 @@ func (b *Batch) AddUsage(k plans.Key, u *RunningUsage, hour *UsageInterval, now 
 
 		var finished *UsageInterval
 		switch {
-		case more.GetStart() == (*running).GetStart():
+		case more.isPartOf(*running, b.keepsPlansApart()):
 			*running = (*running).Plus(more)
-		case more.GetStart() > (*running).GetStart():
+		case more.GetStart() >= (*running).GetStart():
 			finished = *running
 			*running = more
 		default:
@@ -102,6 +108,13 @@ func (b *Batch) AddUsage(k plans.Key, u *RunningUsage, hour *UsageInterval, now 
 	b.setExpiring(countKey(tableRunningUsage, k), encode(u), expiredAt, u.GetExpiresAt())
 }
 
+// keepsPlansApart is false at feature level 1, where a month has the plan of its last call.
+func (b *Batch) keepsPlansApart() bool { return b.Counters().Level >= 2 }
+
+func (i *UsageInterval) isPartOf(other *UsageInterval, byPlan bool) bool {
+	return i.GetStart() == other.GetStart() && (!byPlan || i.GetPlan() == other.GetPlan())
+}
+
 // addFinished adds an interval to the earlier ones of its kind, and drops those that are too old.
 func (b *Batch) addFinished(k plans.Key, by plans.Period, finished *UsageInterval, now int64) {
 	oldest := by.Shift(now, 1-by.Retention())
@@ -113,23 +126,25 @@ func (b *Batch) addFinished(k plans.Key, by plans.Period, finished *UsageInterva
 	b.read(usageKey(k, by), u)
 
 	u.Intervals = slices.DeleteFunc(u.Intervals, func(in *UsageInterval) bool { return in.GetStart() < oldest })
-	u.add(finished)
+	u.add(finished, b.keepsPlansApart())
 
 	expiredAt := u.GetExpiresAt()
 	u.ExpiresAt = max(expiredAt, usageExpiry(by, finished.GetStart()))
 	b.setExpiring(usageKey(k, by), encode(u), expiredAt, u.GetExpiresAt())
 }
 
-// add adds an interval to the one with its start, or inserts it.
-func (u *Usage) add(more *UsageInterval) {
-	i, found := slices.BinarySearchFunc(u.Intervals, more.GetStart(), func(in *UsageInterval, start int64) int {
+// add adds an interval to the one of which it is a part, or inserts it after the others with its start.
+func (u *Usage) add(more *UsageInterval, byPlan bool) {
+	i, _ := slices.BinarySearchFunc(u.Intervals, more.GetStart(), func(in *UsageInterval, start int64) int {
 		return cmp.Compare(in.GetStart(), start)
 	})
-	if found {
-		u.Intervals[i] = u.Intervals[i].Plus(more)
-	} else {
-		u.Intervals = slices.Insert(u.Intervals, i, more)
+	for ; i < len(u.Intervals) && u.Intervals[i].GetStart() == more.GetStart(); i++ {
+		if more.isPartOf(u.Intervals[i], byPlan) {
+			u.Intervals[i] = u.Intervals[i].Plus(more)
+			return
+		}
 	}
+	u.Intervals = slices.Insert(u.Intervals, i, more)
 }
 
 // usageExpiry returns when a row may go whose latest interval begins at start. It is the end of a month, so that it seldom changes.
@@ -191,7 +206,9 @@ func (in *Interval) Record() *UsageInterval {
 		ModelTokens: f.ModelTokens, EstimatedTokens: f.EstimatedTokens, Plan: in.Plan,
 	}
 	for _, use := range in.Models {
-		out.Models = append(out.Models, &ModelUse{Model: use.Model, Input: use.Input, Output: use.Output, Cached: use.Cached})
+		out.Models = append(out.Models, &ModelUse{
+			Model: use.Model, Input: use.Input, Output: use.Output, Cached: use.Cached, CacheWrite: use.CacheWrite,
+		})
 	}
 	return out
 }
@@ -200,7 +217,7 @@ func (in *Interval) Record() *UsageInterval {
 func (i *UsageInterval) Interval() *Interval {
 	out := &Interval{Start: i.GetStart(), Figures: i.Figures(), Plan: i.GetPlan()}
 	for _, use := range i.GetModels() {
-		tokens := plans.Tokens{Input: use.GetInput(), Output: use.GetOutput(), Cached: use.GetCached()}
+		tokens := plans.Tokens{Input: use.GetInput(), Output: use.GetOutput(), Cached: use.GetCached(), CacheWrite: use.GetCacheWrite()}
 		out.Models = append(out.Models, plans.ModelUse{Model: use.GetModel(), Tokens: tokens})
 	}
 	return out
@@ -347,6 +364,8 @@ func (in *Interval) decodeModel(message []byte) error {
 			use.Output = n
 		case 4:
 			use.Cached = n
+		case 340:
+			use.CacheWrite = n
 		default:
 			return errUnknownField(number)
 		}

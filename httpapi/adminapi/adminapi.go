@@ -166,6 +166,8 @@ type Cluster struct {
 // Gateways provides the status of the gateways that poll the cluster.
 type Gateways struct {
 	Instances func(ctx context.Context) ([]Instance, error)
+	// CountUnreported returns how many of a tenant's gateways may hold calls from before a second. It is optional.
+	CountUnreported func(ctx context.Context, tenant string, before int64) (int, error)
 	// Receipt waits up to timeout for every recorded gateway to acknowledge a revocation. If progress is not nil, it
 	// receives the confirmations so far.
 	Receipt func(

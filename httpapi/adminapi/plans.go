@@ -8,8 +8,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/apis/applications"
-	"github.com/keyraft/keyraft/apis/counts"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -40,12 +38,14 @@ func (a *api) planEndpoints() []endpoint {
 			timeout: a.WriteTimeout + resetDeliveryTime},
 		endpoint{method: "GET", path: one + "/usage", tenanted: true, apiScope: true, query: []string{"by", "key_type"},
 			serve: a.getSubscriptionUsage},
-		endpoint{method: "GET", path: apisPath + "/{id}/usage", tenanted: true, apiScope: true, query: []string{"by", "key_type", "limit"},
-			serve: a.getAPIUsage},
+		endpoint{method: "GET", path: apisPath + "/{id}/usage", tenanted: true, apiScope: true,
+			query: []string{"by", "key_type", "limit", "created_at_ms"}, serve: a.getAPIUsage},
 		endpoint{method: "GET", path: "/admin/v1/usage", tenanted: true, apiScope: true, offersStale: true, query: []string{"limit", "cursor"},
 			serve: a.listRecentUsage},
-		endpoint{method: "GET", path: apisPath + "/{id}/statement", tenanted: true, apiScope: true, query: []string{"month"},
-			serve: a.getStatement})
+		endpoint{method: "GET", path: apisPath + "/{id}/statement", tenanted: true, apiScope: true,
+			query: []string{"month", "created_at_ms"}, serve: a.getStatement},
+		endpoint{method: "GET", path: "/admin/v1/usage/deleted-apis", tenanted: true, apiScope: true, query: []string{"limit", "cursor"},
+			serve: a.listDeletedAPIs})
 }
 
 // planCollection returns the collection of plans. It stores the error of a failed read in *readErr.
@@ -205,133 +205,4 @@ func (a *api) resetCount(r *request) error {
 	a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}, resetDeliveryTime, nil)
 	r.SetStatusCode(fasthttp.StatusNoContent)
 	return nil
-}
-
-func (a *api) readUsage(r *request, api, holder string) (*counts.Usage, error) {
-	q, err := counts.ParseQuery(r.tenant, api, holder, r.query.Get)
-	if err != nil {
-		return nil, err
-	}
-	return a.Counts.Read(r.ctx, q)
-}
-
-func (a *api) getSubscriptionUsage(r *request) error {
-	s, err := r.pathSubscription()
-	if err != nil {
-		return err
-	}
-	found, err := a.readUsage(r, s.GetApi(), s.GetHolder())
-	if err != nil {
-		return err
-	}
-	return r.writeJSON(fasthttp.StatusOK, found.SubscriptionUsage)
-}
-
-// subscriberUsage is one line of an API's usage. Its subscription may have been deleted since.
-type subscriberUsage struct {
-	Subscription    string `json:"subscription"`
-	Application     string `json:"application,omitempty"`
-	ApplicationName string `json:"application_name,omitempty"`
-	SharedBy        string `json:"shared_by,omitempty"`
-	ClientID        string `json:"client_id,omitempty"`
-	KeyManager      string `json:"key_manager,omitempty"`
-	counts.Sum
-}
-
-// pathOwnAPI returns the API in the path, if the caller is its developer or an administrator.
-func (r *request) pathOwnAPI() (*state.API, error) {
-	name, err := r.pathName()
-	if err != nil {
-		return nil, err
-	}
-
-	found, err := r.view.API(r.tenant, name)
-	if err != nil {
-		return nil, err
-	}
-	if found == nil || !r.mayDecideFor(name) {
-		return nil, notFound("there is no such API of yours")
-	}
-	return found, nil
-}
-
-func (a *api) getAPIUsage(r *request) error {
-	own, err := r.pathOwnAPI()
-	if err != nil {
-		return err
-	}
-	found, err := a.readUsage(r, own.GetName(), "")
-	if err != nil {
-		return err
-	}
-
-	subscribers := []subscriberUsage{}
-	for _, s := range found.Subscribers {
-		who := applications.DescribeSubscriber(r.view, &state.Subscription{Tenant: r.tenant, Api: own.GetName(), Holder: s.Holder})
-		if who.Application != "" && who.ApplicationName == "" {
-			deleted, err := r.view.LastKnownApplication(cmp.Or(who.SharedBy, r.tenant), who.Application)
-			if err != nil {
-				return err
-			}
-			who.ApplicationName = cmp.Or(deleted.GetName(), s.Name)
-		}
-		subscribers = append(subscribers,
-			subscriberUsage{who.ID, who.Application, who.ApplicationName, who.SharedBy, who.ClientID, who.KeyManager, s.Sum})
-	}
-
-	return r.writeJSON(fasthttp.StatusOK, struct {
-		counts.Series
-		Subscribers     []subscriberUsage `json:"subscribers"`
-		MoreSubscribers int               `json:"more_subscribers"`
-		Others          counts.Sum        `json:"others"`
-	}{found.Series, subscribers, found.MoreSubscribers, found.Others})
-}
-
-// recentUsage is the JSON form of an API's last 24 hours.
-type recentUsage struct {
-	API string `json:"api"`
-	counts.Sum
-}
-
-// listRecentUsage lists those of the caller's APIs that were called in the last 24 hours.
-func (a *api) listRecentUsage(r *request) error {
-	read := func(q state.Query) ([]recentUsage, string, error) {
-		apis, next, err := r.view.FindAPIs(r.tenant, q)
-		if err != nil {
-			return nil, "", err
-		}
-
-		rows := make([]recentUsage, len(apis))
-		for i, api := range apis {
-			rows[i].API = api.GetName()
-			if !r.caller.IsAdmin() && !r.view.ActsAs(r.tenant, r.caller.AsOwner(), api.GetOwner()) {
-				continue
-			}
-			if rows[i].Sum, err = a.Counts.ReadRecent(r.view, api); err != nil {
-				return nil, "", err
-			}
-		}
-		return rows, next, nil
-	}
-
-	return writeListPage(a, r, "usage", access.Listing[recentUsage]{
-		Read:   read,
-		Cursor: func(u recentUsage) string { return u.API },
-		Filter: func(u recentUsage) bool { return u.Figures != plans.Figures{} },
-	}, func(u recentUsage) recentUsage { return u })
-}
-
-func (a *api) getStatement(r *request) error {
-	own, err := r.pathOwnAPI()
-	if err != nil {
-		return err
-	}
-	statement, err := a.Counts.ReadStatement(r.ctx, own, r.query.Get("month"))
-	if err != nil {
-		return err
-	}
-
-	r.SetContentType("text/csv; charset=utf-8")
-	r.Response.Header.Set("Cache-Control", "no-store")
-	return statement.WriteCSV(r.RequestCtx)
 }

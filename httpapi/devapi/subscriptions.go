@@ -21,6 +21,7 @@ func (a *api) subscriptionEndpoints() []endpoint {
 		{method: "POST", path: subscriptionsPath, waitsForGateways: true, serve: a.subscribe},
 		{method: "GET", path: subscriptionsPath + "/{id}", serve: a.getSubscription},
 		{method: "GET", path: subscriptionsPath + "/{id}/usage", query: []string{"by", "key_type"}, serve: a.getSubscriptionUsage},
+		{method: "GET", path: applicationPath + "/open-api-usage", query: []string{"api", "by", "key_type"}, serve: a.listOpenAPIUsage},
 		{method: "DELETE", path: subscriptionsPath + "/{id}", query: wait, waitsForGateways: true, serve: a.unsubscribe},
 	}
 }
@@ -65,6 +66,23 @@ func (a *api) getSubscriptionUsage(r *request) error {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, usage.SubscriptionUsage)
+}
+
+// listOpenAPIUsage lists what an application has used of the open APIs that it calls without a subscription.
+func (a *api) listOpenAPIUsage(r *request) error {
+	app, err := a.Applications.Get(r.view, r.developer, httpapi.PathParam(r.RequestCtx, "id"))
+	if err != nil {
+		return err
+	}
+	q, err := counts.ParseQuery(r.developer.Tenant, r.query.Get("api"), app.HolderIn(r.developer.Tenant), r.query.Get)
+	if err != nil {
+		return err
+	}
+	found, err := a.Counts.ReadAtOpenAPIs(r.ctx, r.view, q)
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, access.Page[counts.OpenAPIUsage]{Items: found})
 }
 
 // subscribe answers 201 for a new subscription, and 200 if the application had one.

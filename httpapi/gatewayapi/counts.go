@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"context"
 	"encoding/json"
 	"time"
 
@@ -31,11 +32,43 @@ func (a *api) handleCounts(c *fasthttp.RequestCtx, _ *state.View, gw *caller) er
 	case len(report.Questions) > 0 && (report.Number > 0 || report.Flush):
 		return badRequest("questions", "send them in a request of their own")
 	case report.AgeMS < 0 || report.AgeMS > (wire.MaxReportAge+time.Minute).Milliseconds():
-		return badRequest("age_ms", "from 0 to one hour; drop an older report")
+		return badRequest("age_ms", "from 0 to one hour; give that for an older report")
 	}
 	totals, err := a.Counts.Exchange(httpapi.Context(c), &counts.Report{CountReport: report, Gateway: gw.gateway, Tenants: gw.tenants})
 	if err != nil {
 		return err
 	}
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, totals)
+}
+
+// reportsWithin is how long a gateway that reaches the cluster takes to report a call, and to begin its next poll.
+const reportsWithin = 3 * time.Second
+
+// CountUnreported returns how many of a tenant's gateway processes may hold calls from before the given second. Those are the ones that
+// say so, and the ones that have gone silent without signing off.
+func (p *Pollers) CountUnreported(ctx context.Context, tenant string, before int64) (n int, err error) {
+	v, err := p.cfg.View(ctx, state.Linearizable)
+	if err != nil {
+		return 0, err
+	}
+	records, err := v.GatewayInstances()
+	if err != nil || len(records) == 0 {
+		return 0, err
+	}
+
+	polls := mergeReports(p.queryAllNodes(ctx))
+	for _, record := range records {
+		canCount := record.GetHasProcessId() && !v.Gateway(record.GetGateway()).GetRevocationsOnly()
+		if !canCount || record.GetStatus() == state.InstanceSignedOff || !servesTenant(record.GetTenants(), tenant) {
+			continue
+		}
+
+		last, isKnown := polls[record.GetId()]
+		isSilent := !isKnown || !last.isLive() || last.QuietMS > reportsWithin.Milliseconds()
+		isBehind := last.UnreportedSince > 0 && last.UnreportedSince < before
+		if isBehind || isSilent && last.seenAt.Add(-reportsWithin).Unix() < before {
+			n++
+		}
+	}
+	return n, nil
 }

@@ -74,6 +74,8 @@ type instanceStatus struct {
 	FailOpen   bool     `json:"fail_open"`
 	BoundMS    int64    `json:"bound_ms"`
 
+	UnreportedSince int64 `json:"unreported_since,omitempty"` // see wire.HeaderUnreported
+
 	seenAt, headAt time.Time // on this node's clock; set by mergeReports
 }
 
@@ -193,6 +195,7 @@ func (x *poller) statusAt(now time.Time) instanceStatus {
 		ID: x.record.GetId(), Generation: x.record.GetGeneration(),
 		Tenants: x.record.GetTenants(), FailOpen: x.record.GetFailOpen(), BoundMS: x.record.GetBound(), Addr: x.addr,
 		Epoch: x.epoch, Head: x.head, Acked: x.acked, HeadMS: now.Sub(x.headAt).Milliseconds(), SeenMS: now.Sub(x.seen).Milliseconds(),
+		UnreportedSince: x.unreportedSince,
 	}
 	if x.active == 0 {
 		s.QuietMS = now.Sub(x.ended).Milliseconds()

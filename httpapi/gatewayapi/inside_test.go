@@ -58,7 +58,7 @@ func TestGatewayAtItsLimitDisplacesNoOther(t *testing.T) {
 	t.Parallel()
 	p := &Pollers{cfg: PollersConfig{Clock: time.Now}, known: map[string]*poller{}}
 	for i := range maxInstances {
-		p.beginPoll(&state.GatewayInstance{Id: strconv.Itoa(i), Gateway: "full"}, false, "127.0.0.1").done()
+		p.beginPoll(&state.GatewayInstance{Id: strconv.Itoa(i), Gateway: "full"}, &pollRequest{}, "127.0.0.1").done()
 	}
 	for record, want := range map[*state.GatewayInstance]bool{
 		{Id: "new", Gateway: "full"}:  false,

@@ -103,7 +103,7 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	case err != nil:
 		return nil, a.outdatedError(ctx) // a restore has replaced the store
 	case stored.Matches(record) && stored.GetGeneration() <= v.Index():
-		return a.Pollers.beginPoll(stored, q.wait > 0, addr), nil
+		return a.Pollers.beginPoll(stored, q, addr), nil
 	case stored.Supersedes(record):
 		return nil, signedOffError(v)
 	}
@@ -125,7 +125,7 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 		return nil, a.outdatedError(ctx)
 	}
 	record.Generation = result.Generation
-	return a.Pollers.beginPoll(record, q.wait > 0, addr), nil
+	return a.Pollers.beginPoll(record, q, addr), nil
 }
 
 // uniteTenants returns the tenants that are in a or b. An empty list stands for all tenants.

@@ -78,6 +78,8 @@ type poller struct {
 	ended       time.Time // when its last poll was answered
 	active      int       // polls under way
 	waiting     int       // long-polls among the active polls
+
+	unreportedSince int64 // see wire.HeaderUnreported
 }
 
 // group counts the waiting long-poll requests that use the same gateway credential. It lets them all be ended
@@ -110,7 +112,8 @@ type activePoll struct {
 }
 
 // beginPoll notes the start of a poll by a recorded process. Call it before the state for the response is read.
-func (p *Pollers) beginPoll(record *state.GatewayInstance, long bool, addr string) *activePoll {
+func (p *Pollers) beginPoll(record *state.GatewayInstance, q *pollRequest, addr string) *activePoll {
+	long := q.wait > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.cfg.Clock()
@@ -123,6 +126,7 @@ func (p *Pollers) beginPoll(record *state.GatewayInstance, long bool, addr strin
 	x.record = record
 	x.addr = addr
 	x.seen = now
+	x.unreportedSince = q.unreportedSince
 	x.active++
 	if long {
 		x.waiting++

@@ -33,7 +33,8 @@ type pollRequest struct {
 	bound      time.Duration
 	linger     int64 // see wire.Confirmation.LingerMS
 
-	credentialsFor []string // see wire.HeaderCredentials
+	credentialsFor  []string // see wire.HeaderCredentials
+	unreportedSince int64    // see wire.HeaderUnreported
 }
 
 // revocationKinds lists the event kinds that are revocations. keysKind is the kind for key changes.
@@ -80,6 +81,9 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 		return nil, badRequest("", "%s may have %d bytes of text; send * instead", wire.HeaderCredentials, wire.MaxCredentialsHeader)
 	}
 	q.credentialsFor = strings.Fields(string(credentials))
+	if since := c.Request.Header.Peek(wire.HeaderUnreported); len(since) > 0 {
+		q.unreportedSince, _ = strconv.ParseInt(string(since), 10, 64) // a fault in it must not keep revocations from the gateway
+	}
 
 	accept := c.Request.Header.PeekAll(fasthttp.HeaderAccept)
 	q.proto = len(accept) == 1 && string(accept[0]) == wire.TypeProto || prefersProto(string(bytes.Join(accept, []byte(","))))

@@ -37,6 +37,11 @@ type account struct {
 	round int64
 	meter atomic.Pointer[meter] // nil until it is needed; it may have retired since
 
+	// Usage stays with the API and the plan under which a call was admitted, whatever changes while it runs.
+	apiCreatedAt int64
+	usagePlan    string
+	isRefused    bool // so it has no plan, and goes with any
+
 	// shared is the account of the owner or the user whose limits count, if they are not just this one's. Usage stays here.
 	shared *account
 	// countsUser means that only shared counts against the plan. An owner's calls count in both, so that an application keeps its
@@ -50,12 +55,12 @@ func (a *account) limited() *account { return cmp.Or(a.shared, a) }
 
 // renew returns the account with the plan that counts now, which may have changed during a long call.
 func (a *account) renew(table *match.Table) *account {
-	current := &account{key: a.key}
+	current := a.withoutPlan()
 	if a.plan == nil {
 		return current
 	}
 
-	if api := table.API(a.key.Tenant, a.key.API); api != nil {
+	if api := table.API(a.key.Tenant, a.key.API); api != nil && api.CreatedAt == a.apiCreatedAt {
 		current.plan, current.round = table.PlanOf(api, a.key.Caller)
 	}
 	if current.plan != nil && a.shared != nil {
@@ -64,8 +69,13 @@ func (a *account) renew(table *match.Table) *account {
 	return current
 }
 
+// withoutPlan returns an account that adds to the same usage, and counts against no limit.
+func (a *account) withoutPlan() *account {
+	return &account{key: a.key, api: a.api, apiCreatedAt: a.apiCreatedAt, usagePlan: a.usagePlan}
+}
+
 func (a *account) shareWith(caller string, isUser bool) {
-	a.shared = &account{key: a.key, api: a.api, plan: a.plan, round: a.round, holder: a.key.Caller}
+	a.shared = &account{key: a.key, api: a.api, plan: a.plan, round: a.round, apiCreatedAt: a.apiCreatedAt, holder: a.key.Caller}
 	a.shared.key.Caller = caller
 	a.countsUser = isUser
 }
@@ -95,7 +105,7 @@ func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
 		g.keyUsage.note(usedKey{e.identity.Tenant, e.identity.ClientID}, c.at)
 	}
 	if a := c.account; a != nil && a.plan != nil && a.api.IsPublic(g.apiRequest(r)) { // it would pass without its token
-		c.account = &account{key: a.key, api: a.api}
+		c.account = a.withoutPlan()
 	}
 	c.rated = g.findRated(c.account, r)
 	if c.isForMCP() {
@@ -153,6 +163,7 @@ func (g *Gateway) findCountedAPI(r *Request) (*match.Table, *match.API) {
 func (a *account) open(table *match.Table, api *match.API, e *entry) {
 	a.key = plans.Key{Tenant: api.Tenant, API: api.Name, Sandbox: e.caller.IsSandbox}
 	a.api = api
+	a.apiCreatedAt = api.CreatedAt
 	if e.identity.Anonymous {
 		return
 	}
@@ -164,7 +175,10 @@ func (a *account) open(table *match.Table, api *match.API, e *entry) {
 		a.key.Caller = fitCaller(holder)
 	}
 	a.plan, a.round = table.PlanOf(api, a.key.Caller)
-	if a.plan == nil || plans.IsUser(a.key.Caller) {
+	if a.plan == nil {
+		return
+	}
+	if a.usagePlan = a.plan.Name; plans.IsUser(a.key.Caller) {
 		return
 	}
 
@@ -215,7 +229,8 @@ func (g *Gateway) noteRefusal(refusal *Refusal, e *entry, r *Request) {
 	holder, _ := caller.Holder() // the leader knows whether it has asked for a subscription
 	key := plans.Key{Tenant: api.Tenant, API: api.Name, Sandbox: caller.IsSandbox}
 	key.Caller = fitCaller(cmp.Or(table.FindSubscriber(api, &caller), holder))
-	Call{g: g, account: &account{key: key}, at: g.cfg.Clock.Now()}.noteRefusal(refusal.Reason)
+	refused := &account{key: key, apiCreatedAt: api.CreatedAt, isRefused: true}
+	Call{g: g, account: refused, at: g.cfg.Clock.Now()}.noteRefusal(refusal.Reason)
 }
 
 // findRefusedCaller returns whose token or API key was refused, or the zero value unless that is authentic.
@@ -354,7 +369,7 @@ func (c Call) HasBudget() bool {
 	return c.account != nil && c.account.plan != nil && c.account.plan.LimitsTokens()
 }
 
-// Tokens holds model tokens by kind. Input leaves out those that are Cached, so the three add up to the cost.
+// Tokens holds model tokens by kind. Input leaves out those that are Cached, so these two and Output add up to the cost.
 type Tokens = plans.Tokens
 
 // ChargeModelTokens adds the tokens of a model's answer to the caller's usage, and takes them from its budget if it has one. Once that
@@ -364,6 +379,7 @@ func (c Call) ChargeModelTokens(model string, tokens Tokens, isEstimate bool) {
 	for _, kind := range [...]*int64{&tokens.Input, &tokens.Output, &tokens.Cached} {
 		*kind = min(max(*kind, 0), plans.MaxAmount)
 	}
+	tokens.CacheWrite = min(max(tokens.CacheWrite, 0), tokens.Input)
 	n := tokens.Total()
 	if c.account == nil || n == 0 {
 		return

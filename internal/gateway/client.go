@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/internal/gateway/wire"
@@ -44,7 +45,8 @@ type client struct {
 	failMode     string
 	maxStaleness string // Config.MaxStaleness in milliseconds
 
-	credentialsFor string // Config.CredentialsFor
+	credentialsFor  string       // Config.CredentialsFor
+	unreportedSince atomic.Int64 // see wire.HeaderUnreported
 }
 
 func newClient(cfg *Config, process *process) (*client, error) {
@@ -126,6 +128,9 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		req.Header.Set(wire.HeaderKinds, wire.RevocationKinds)
 		req.Header.Set(wire.HeaderFailMode, c.failMode)
 		req.Header.Set(wire.HeaderBound, c.maxStaleness)
+		if since := c.unreportedSince.Load(); since != 0 {
+			req.Header.Set(wire.HeaderUnreported, strconv.FormatInt(since, 10))
+		}
 		if c.credentialsFor != "" {
 			req.Header.Set(wire.HeaderCredentials, c.credentialsFor)
 		}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -33,16 +34,16 @@ const (
 
 // countReporter exchanges the gateway's counts for the cluster's totals (ADR 49). Only its own goroutine uses it.
 type countReporter struct {
-	g  *Gateway
-	id string
+	g *Gateway
+	reportQueue
 
-	held      []heldReport // not logged yet, oldest first
-	heldItems int
-	last      uint64   // the number of the newest report
-	received  uint64   // and of the last that the leader has
-	awaiting  []*meter // of the newest report, until that is answered
-	cursor    string
-	gateways  int64
+	earlier []*reportQueue // that earlier starts have left; they are sent first
+	file    countFile
+
+	last     uint64   // the number of the newest report
+	awaiting []*meter // of the newest report, until that is answered
+	cursor   string
+	gateways int64
 
 	hasNews    bool // the last answer had totals, so more may follow
 	isStopping bool
@@ -55,53 +56,81 @@ type countReporter struct {
 	hasPlans bool
 }
 
-type heldReport struct {
-	number uint64
-	madeAt time.Time
-	items  []wire.Count
+// reportQueue holds the reports of one start that are not logged yet.
+type reportQueue struct {
+	ID   string       `json:"reporter"`
+	Held []heldReport `json:"reports"` // oldest first
+
+	heldItems int
+	received  uint64 // the number of the last report that the leader has
 }
 
-// startCountReports exchanges counts until ctx ends. wait then sends the last reports.
+type heldReport struct {
+	Number uint64       `json:"number"`
+	MadeAt time.Time    `json:"made_at,omitzero"` // zero in the count file until the report is first sent
+	Items  []wire.Count `json:"items"`
+}
+
+// newCountReporter takes over what the gateway's last start has left.
+func (g *Gateway) newCountReporter() *countReporter {
+	x := &countReporter{g: g, reportQueue: reportQueue{ID: rand.Text()}, gateways: 1, sweptAt: g.cfg.Clock.Now()}
+	x.load()
+	return x
+}
+
+// startCountReports exchanges counts until ctx ends. wait then sends the last reports, and saves those that it cannot.
 func (g *Gateway) startCountReports(ctx context.Context) (wait func()) {
-	x := &countReporter{g: g, id: rand.Text(), gateways: 1, sweptAt: g.cfg.Clock.Now()}
+	x := g.reporter
 	var running sync.WaitGroup
 	running.Go(func() { x.run(ctx) })
-	running.Go(func() { g.askQuestions(ctx, x.id) })
+	running.Go(func() { g.askQuestions(ctx, x.ID) })
 	return func() {
 		running.Wait()
-		x.finish(context.WithoutCancel(ctx))
+		err := x.finish(context.WithoutCancel(ctx))
+		if isSaved := x.save(); err != nil && isSaved {
+			g.cfg.Logger.Warn("this gateway stops before its last counts are logged; its next start reports them", "error", err)
+		} else if err != nil {
+			g.cfg.Logger.Warn("this gateway stops before its last counts are logged, so they may be lost", "error", err)
+		}
 	}
 }
 
 // finish reports until the leader has logged everything, since nobody will be left to send it to the next one.
-func (x *countReporter) finish(ctx context.Context) {
+func (x *countReporter) finish(ctx context.Context) error {
 	x.isStopping = true
 	ctx, cancel := context.WithTimeout(ctx, lastCountsLimit)
 	defer cancel()
 	unreachable := time.AfterFunc(lastReportLimit, cancel)
 	defer unreachable.Stop()
 
-	for len(x.held) > 0 || x.g.ledger.countChanged() > 0 {
+	for x.hasCounts() {
 		more, err := x.exchange(ctx)
 		if err == nil || errors.Is(err, errUnavailable) { // the latter is an election
 			unreachable.Stop()
 		}
 		if ctx.Err() != nil {
-			x.g.cfg.Logger.Warn("this gateway stops before its last counts are logged, so they may be lost", "error", err)
-			return
+			return cmp.Or(err, ctx.Err())
 		}
-		if !more && len(x.held) > 0 || err != nil {
+		if !more && len(x.Held) > 0 || err != nil {
 			sleepFor(ctx, exchangePause)
 		}
 	}
+	return nil
+}
+
+// hasCounts reports whether any are not logged yet.
+func (x *countReporter) hasCounts() bool {
+	return len(x.Held) > 0 || len(x.earlier) > 0 || x.g.ledger.countChanged() > 0
 }
 
 func (x *countReporter) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		if x.findPlans() || len(x.held) > 0 || x.g.ledger.countChanged() > 0 {
+		if x.findPlans() || x.hasCounts() || x.hasFailed {
 			began := x.g.cfg.Clock.Now()
 			more, err := x.exchange(ctx)
-			if x.noteResult(began, err); more {
+			x.noteResult(began, err)
+			x.noteBacklog(began, more, err)
+			if more {
 				continue
 			}
 		}
@@ -167,17 +196,80 @@ func (x *countReporter) noteResult(began time.Time, err error) {
 	}
 }
 
+// noteBacklog lets the gateway's polls say that it has fallen behind, and keeps its counts on disk meanwhile.
+func (x *countReporter) noteBacklog(began time.Time, more bool, err error) {
+	since := &x.g.client.unreportedSince
+	switch {
+	case err != nil:
+		since.CompareAndSwap(0, began.Add(-2*idlePause).Unix())
+		x.saveSoon()
+	case !more && len(x.earlier) == 0 && x.findUnreceived() == nil:
+		since.Store(0)
+	}
+}
+
+// sendEarlier takes one step to have the oldest of the earlier starts' reports logged. It first asks what the leader has, so that a
+// report is sent, and begins to age, only when somebody answers.
+func (x *countReporter) sendEarlier(ctx context.Context) (more bool, err error) {
+	q, now := x.earlier[0], x.g.cfg.Clock.Now()
+	q.dropExpired(now)
+	cluster := x.g.clusterID()
+	if cluster == "" {
+		return false, errors.New("the cluster is not known yet")
+	}
+	if cluster != x.file.cluster {
+		x.g.cfg.Logger.Warn("the saved counts are dropped, since they are from another cluster")
+		x.earlier = nil
+		return true, nil
+	}
+
+	next := q.findUnreceived()
+	if x.hasFailed {
+		next = nil
+	} else if next != nil && next.MadeAt.IsZero() {
+		next.MadeAt = now.Add(-wire.MaxReportAge) // too old to count against a rate
+	}
+	answer, _, err := x.g.sendCounts(ctx, func(now time.Time) *wire.CountReport {
+		request := q.buildRequest(next, now)
+		request.Flush = q.findUnreceived() == nil
+		return request
+	})
+	if err != nil {
+		return false, err
+	}
+
+	more = x.hasFailed || answer.Received != q.received
+	q.received = answer.Received
+	if q.dropHeld(func(r heldReport) bool { return r.Number <= answer.Logged }); len(q.Held) == 0 {
+		x.earlier = x.earlier[1:]
+		more = true
+	}
+	return more, nil
+}
+
 // exchange sends the first report that the leader lacks, which may be a new one, or only asks. more means that the next exchange
 // should follow at once.
 func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
+	if len(x.earlier) > 0 {
+		more, err = x.sendEarlier(ctx)
+		x.hasFailed = err != nil
+		return more, err
+	}
+
 	now := x.g.cfg.Clock.Now()
-	x.dropHeld(func(r heldReport) bool { return now.Sub(r.madeAt) > wire.MaxReportAge })
+	x.dropExpired(now)
 	unreported := x.hasFailed // a report would grow too old in a long outage, so the meters keep their counts
 	if x.findUnreceived() == nil && !x.hasFailed {
+		x.forgetSaved()
 		unreported = x.makeReport(now)
 	}
 
-	answer, askedAt, err := x.g.sendCounts(ctx, x.buildRequest)
+	answer, askedAt, err := x.g.sendCounts(ctx, func(now time.Time) *wire.CountReport {
+		request := x.buildRequest(x.findUnreceived(), now)
+		request.Cursor = x.cursor
+		request.Flush = x.isStopping && (request.Number == 0 || request.Number == x.last)
+		return request
+	})
 	x.hasNews = len(answer.Items) > 0
 	if x.hasFailed = err != nil; x.hasFailed {
 		return false, err
@@ -187,7 +279,7 @@ func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 	x.received = answer.Received
 	x.gateways = int64(max(answer.Gateways, 1))
 	x.dropHeld(func(r heldReport) bool {
-		return r.number <= answer.Logged || x.heldItems > maxHeldCounts && r.number <= answer.Received
+		return r.Number <= answer.Logged || x.heldItems > maxHeldCounts && r.Number <= answer.Received
 	})
 	if x.findUnreceived() != nil { // the totals lack some of this gateway's own counts
 		return moved, nil
@@ -234,38 +326,43 @@ func (x *countReporter) makeReport(now time.Time) (isFull bool) {
 	x.awaiting = append(x.awaiting, from...)
 	for _, items := range reports {
 		x.last++
-		x.held = append(x.held, heldReport{x.last, now, items})
+		x.Held = append(x.Held, heldReport{x.last, now, items})
 		x.heldItems += len(items)
 	}
 	return len(from) < waiting
 }
 
-func (x *countReporter) buildRequest(now time.Time) *wire.CountReport {
-	request := &wire.CountReport{Reporter: x.id, Cursor: x.cursor}
-	if r := x.findUnreceived(); r != nil {
-		request.Number = r.number
-		request.Oldest = x.held[0].number
-		request.Items = r.items
-		request.AgeMS = max(now.Sub(r.madeAt).Milliseconds(), 0)
+// buildRequest returns the request that sends r, or that only asks if r is nil.
+func (q *reportQueue) buildRequest(r *heldReport, now time.Time) *wire.CountReport {
+	request := &wire.CountReport{Reporter: q.ID}
+	if r != nil {
+		request.Number = r.Number
+		request.Oldest = q.Held[0].Number
+		request.Items = r.Items
+		request.AgeMS = min(max(now.Sub(r.MadeAt), 0), wire.MaxReportAge).Milliseconds()
 	}
-	request.Flush = x.isStopping && (request.Number == 0 || request.Number == x.last)
 	return request
 }
 
-func (x *countReporter) findUnreceived() *heldReport {
-	if i := slices.IndexFunc(x.held, func(r heldReport) bool { return r.number > x.received }); i >= 0 {
-		return &x.held[i]
+func (q *reportQueue) findUnreceived() *heldReport {
+	if i := slices.IndexFunc(q.Held, func(r heldReport) bool { return r.Number > q.received }); i >= 0 {
+		return &q.Held[i]
 	}
 	return nil
 }
 
+// dropExpired forgets the reports of which the cluster may have forgotten that it has them.
+func (q *reportQueue) dropExpired(now time.Time) {
+	q.dropHeld(func(r heldReport) bool { return !r.MadeAt.IsZero() && now.Sub(r.MadeAt) > wire.RepeatFor })
+}
+
 // dropHeld forgets the oldest reports for as long as isDone holds.
-func (x *countReporter) dropHeld(isDone func(heldReport) bool) {
+func (q *reportQueue) dropHeld(isDone func(heldReport) bool) {
 	n := 0
-	for ; n < len(x.held) && isDone(x.held[n]); n++ {
-		x.heldItems -= len(x.held[n].items)
+	for ; n < len(q.Held) && isDone(q.Held[n]); n++ {
+		q.heldItems -= len(q.Held[n].Items)
 	}
-	x.held = slices.Delete(x.held, 0, n)
+	q.Held = slices.Delete(q.Held, 0, n)
 }
 
 func (c *client) postCounts(ctx context.Context, node string, report *wire.CountReport) (answer wire.Totals, err error) {

@@ -59,6 +59,7 @@ type Gateway struct {
 
 	keyUsage keyUsage
 	ledger   ledger
+	reporter *countReporter
 
 	addressRates addressRates
 	refused      refusals.Outbox
@@ -143,6 +144,7 @@ func New(cfg Config) (*Gateway, error) {
 	g.flights.init()
 	g.streams.init()
 	g.ledger.init()
+	g.reporter = g.newCountReporter()
 	g.keyUsage.wake = make(chan struct{}, 1)
 	g.hasRefused = make(chan struct{}, 1)
 	return g, nil

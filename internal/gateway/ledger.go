@@ -46,7 +46,7 @@ func (l *ledger) init() {
 
 // count counts n calls, or refuses them.
 func (l *ledger) count(a *account, n int64, now time.Time) *Refusal {
-	if m := a.meter.Load(); m != nil && a.plan == nil {
+	if m := a.meter.Load(); m != nil && a.plan == nil && m.apiCreatedAt.Load() == a.apiCreatedAt {
 		if thisHour := uint64(now.Unix()-m.hour.Load()) < 3600; thisHour && m.plain.Add(n) > 0 {
 			return nil
 		}
@@ -186,20 +186,31 @@ func (l *ledger) countChanged() int {
 // collect takes unreported counts until they nearly fill a report, and returns them with their meters. There is a further report only
 // if a meter has many hours to report.
 func (l *ledger) collect(now time.Time) (reports [][]wire.Count, from []*meter) {
-	room, total := 0, 0
-	for left := l.countChanged(); left > 0 && total < wire.MaxCountBytes*9/10; left-- { // a busy meter is listed again at once
+	var p packer
+	for left := l.countChanged(); left > 0 && p.total < wire.MaxCountBytes*9/10; left-- { // a busy meter is listed again at once
 		m := l.takeChanged()
-		for _, count := range m.take(now) {
-			text, _ := json.Marshal(count) // numbers and strings always marshal
-			total += len(text) + 1
-			if room -= len(text) + 1; room < 0 {
-				reports, room = append(reports, nil), wire.MaxCountBytes-len(text)
-			}
-			reports[len(reports)-1] = append(reports[len(reports)-1], count)
-		}
+		p.add(m.take(now))
 		from = append(from, m)
 	}
-	return reports, from
+	return p.reports, from
+}
+
+// packer divides counts into reports.
+type packer struct {
+	reports     [][]wire.Count
+	room, total int // in bytes
+}
+
+func (p *packer) add(counts []wire.Count) {
+	for _, count := range counts {
+		text, _ := json.Marshal(count) // numbers and strings always marshal
+		p.total += len(text) + 1
+		if p.room -= len(text) + 1; p.room < 0 {
+			p.reports, p.room = append(p.reports, nil), wire.MaxCountBytes-len(text)
+		}
+		last := len(p.reports) - 1
+		p.reports[last] = append(p.reports[last], count)
+	}
 }
 
 // settle takes the leader's answer. sent has the meters of the report that it has received last.

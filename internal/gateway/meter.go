@@ -16,8 +16,8 @@ import (
 type meter struct {
 	key plans.Key
 
-	// A call without a plan takes no lock. It adds to plain, and has counted if hour is right and plain was not negative.
-	hour, plain atomic.Int64
+	// A call without a plan takes no lock. It adds to plain, and has counted if hour and API are right and plain was not negative.
+	hour, apiCreatedAt, plain atomic.Int64
 
 	mu        sync.Mutex
 	isRetired bool // the ledger has forgotten it
@@ -50,10 +50,12 @@ const disarmed = math.MinInt64 / 2
 func (m *meter) begin(a *account, now time.Time) {
 	hour := plans.Hour.Start(now.Unix())
 	changesPlan := a.plan != nil && m.open.Plan != "" && (m.open.Plan != a.plan.Name || m.open.Round != max(a.round, m.round))
-	if hour != m.open.Hour || changesPlan {
+	changesBill := a.apiCreatedAt != m.open.APICreatedAt || !a.isRefused && a.usagePlan != m.open.UsagePlan
+	if hour != m.open.Hour || changesPlan || changesBill {
 		m.closeCount()
-		m.open.Hour = hour
+		m.open = wire.Count{Hour: hour, APICreatedAt: a.apiCreatedAt, UsagePlan: a.usagePlan}
 		m.hour.Store(hour)
+		m.apiCreatedAt.Store(a.apiCreatedAt)
 	}
 	if m.plain.Load() < 0 {
 		m.plain.Store(0)
@@ -86,18 +88,29 @@ func (m *meter) follow(plan *match.Plan, round int64) {
 
 // closeCount moves what is not yet reported to m.closed.
 func (m *meter) closeCount() {
-	m.open.Figures.Accepted += max(m.plain.Swap(disarmed), 0)
-	if m.open.Figures != (plans.Figures{}) {
-		m.open.CountKey = m.key
-		m.open.MeanTokens = m.models.ownMean
-		if m.open.Holder != "" { // its count has the usage
-			m.open.Figures = plans.Figures{}
-			m.open.Models = nil
-			m.open.Refusals = nil
-		}
-		m.closed = append(m.closed, m.open)
+	m.closed = m.appendOpen(m.closed, m.plain.Swap(disarmed))
+	m.open = wire.Count{Hour: m.open.Hour, APICreatedAt: m.open.APICreatedAt}
+}
+
+// appendOpen appends m.open as the item of a report, unless it is empty. plain is the value of m.plain.
+func (m *meter) appendOpen(counts []wire.Count, plain int64) []wire.Count {
+	c := m.open
+	c.Figures.Accepted += max(plain, 0)
+	if c.Figures == (plans.Figures{}) {
+		return counts
 	}
-	m.open = wire.Count{Hour: m.open.Hour}
+
+	c.CountKey = m.key
+	c.MeanTokens = m.models.ownMean
+	if c.UsagePlan == c.Plan {
+		c.UsagePlan = ""
+	}
+	if c.Holder != "" { // its count has the usage
+		c.Figures = plans.Figures{}
+		c.Models = nil
+		c.Refusals = nil
+	}
+	return append(counts, c)
 }
 
 // count counts n calls, or returns the limit that has no room for them. share is the number of gateways among which this one divides

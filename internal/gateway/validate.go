@@ -111,7 +111,7 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 		if outdated != "" { // the sunset may have been moved
 			return nil, newRefusal(outdated)
 		}
-		return nil, newSunsetRefusal(v.keys.table, u.api)
+		return g.findLateCaller(ctx, &u, v), newSunsetRefusal(v.keys.table, u.api)
 	}
 
 	unknownAPI := r.API != "" && u.api == nil
@@ -143,6 +143,18 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	r.account = u.account
 	r.decidedAt = u.now
 	return e, refusal
+}
+
+// findLateCaller returns the entry of a valid token at an API that has ended, so that the usage shows who still calls. It may be nil.
+func (g *Gateway) findLateCaller(ctx context.Context, u *resolvedRequest, v *view) *entry {
+	if checkTokenPresent(&u.Request) != nil {
+		return nil
+	}
+	e, _, refusal := g.resolveToken(ctx, u, v)
+	if refusal != nil {
+		return nil
+	}
+	return e
 }
 
 // checkTokenPresent returns a refusal unless the request carries a token with a known scheme.

@@ -94,6 +94,7 @@ type API struct {
 	OpenTo       *OpenTo  // of an open API; nil: every key manager that is not NamedOnly
 	AssignedOnly []string // scopes that count for an application only if its subscription lists them
 	Plans        Plans
+	CreatedAt    int64 // in Unix milliseconds; tells its usage from that of other APIs of its name
 
 	MCP *MCPServer // nil unless the API is an MCP server
 

@@ -19,6 +19,9 @@ type Figures struct {
 // Served returns the accepted calls that have not failed.
 func (f Figures) Served() int64 { return max(f.Accepted-f.Failed, 0) }
 
+// WasAdmitted reports whether f has more than calls that were stopped.
+func (f Figures) WasAdmitted() bool { return f != Figures{Refused: f.Refused, Throttled: f.Throttled} }
+
 // Plus returns the sum of f and more.
 func (f Figures) Plus(more Figures) Figures {
 	return Figures{
@@ -42,7 +45,7 @@ type Tokens struct {
 	Output int64 `json:"output_tokens"`
 	Cached int64 `json:"cached_tokens"` // input that was read from it
 
-	CacheWrite int64 `json:"-"` // the part of Input that was written to it
+	CacheWrite int64 `json:"cache_write_tokens,omitempty"` // the part of Input that was written to it
 }
 
 // Total returns the tokens of all kinds.
@@ -98,5 +101,5 @@ func (m *Models) AddAll(more Models) {
 
 // IsValid reports whether all tokens are counts.
 func (m Models) IsValid() bool {
-	return !slices.ContainsFunc(m, func(use ModelUse) bool { return !AreCounts(use.Input, use.Output, use.Cached) })
+	return !slices.ContainsFunc(m, func(use ModelUse) bool { return !AreCounts(use.Input, use.Output, use.Cached, use.CacheWrite) })
 }

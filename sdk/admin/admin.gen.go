@@ -2402,6 +2402,23 @@ type CrossAppRuleMembers struct {
 	SsoClientID string `json:"sso_client_id,omitzero"`
 }
 
+// DeletedAPIUsage defines model for DeletedAPIUsage.
+type DeletedAPIUsage struct {
+	API string `json:"api"`
+
+	// CreatedAtMs When it was created, in Unix milliseconds, or 1 if that is not known. It tells the API from others of its name
+	CreatedAtMs int64 `json:"created_at_ms"`
+
+	// DeletedAt Unix seconds; absent if it is not known
+	DeletedAt *int64 `json:"deleted_at,omitzero"`
+}
+
+// DeletedAPIUsageList defines model for DeletedAPIUsageList.
+type DeletedAPIUsageList struct {
+	Items      []DeletedAPIUsage `json:"items"`
+	NextCursor string            `json:"next_cursor,omitzero"`
+}
+
 // DeletedRecord defines model for DeletedRecord.
 type DeletedRecord struct {
 	DeletedAt int64 `json:"deleted_at"`
@@ -3644,6 +3661,9 @@ type MemberList struct {
 
 // ModelUsage defines model for ModelUsage.
 type ModelUsage struct {
+	// CacheWriteTokens The part of `input_tokens` that it has written to its cache; absent if there are none
+	CacheWriteTokens *int64 `json:"cache_write_tokens,omitzero"`
+
 	// CachedTokens Input that the provider has read from its cache
 	CachedTokens int64 `json:"cached_tokens"`
 
@@ -3659,6 +3679,28 @@ type ModelUsage struct {
 type NotifyCredential struct {
 	// Credential Included only in this response
 	Credential string `json:"credential"`
+}
+
+// OpenAPIUsage The `SubscriptionUsage` of an application at an API that needs no subscription.
+type OpenAPIUsage struct {
+	API string `json:"api"`
+	By  string `json:"by"`
+
+	// Intervals Oldest first, without gaps
+	Intervals []UsageInterval `json:"intervals"`
+	Limits    []UsageLimit    `json:"limits"`
+
+	// Plan A plan that counts for a subscription, or that an API offers.
+	Plan PlanLimits `json:"plan,omitzero"`
+
+	// Refusals The latest for each of up to five reasons and each key type, newest first
+	Refusals []UsageRefusal `json:"refusals"`
+	Total    UsageFigures   `json:"total"`
+}
+
+// OpenAPIUsageList defines model for OpenAPIUsageList.
+type OpenAPIUsageList struct {
+	Items []OpenAPIUsage `json:"items"`
 }
 
 // Ownership defines model for Ownership.
@@ -6804,6 +6846,9 @@ type DeleteAPIParams struct {
 type GetAPIStatementParams struct {
 	// Month One of the last 24 months of UTC, such as `2027-01`
 	Month string `form:"month" json:"month"`
+
+	// CreatedAtMs Selects a deleted API of this name, from `/admin/v1/usage/deleted-apis`. By default it is the one in use, or else the one that was deleted last
+	CreatedAtMs int64 `form:"created_at_ms,omitempty" json:"created_at_ms,omitzero"`
 }
 
 // GetAPIUsageParams defines parameters for GetAPIUsage.
@@ -6816,6 +6861,9 @@ type GetAPIUsageParams struct {
 
 	// Limit The most subscribers to list
 	Limit int `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// CreatedAtMs Selects a deleted API of this name, from `/admin/v1/usage/deleted-apis`. By default it is the one in use, or else the one that was deleted last
+	CreatedAtMs int64 `form:"created_at_ms,omitempty" json:"created_at_ms,omitzero"`
 }
 
 // ListAuditParams defines parameters for ListAudit.
@@ -7509,6 +7557,15 @@ type ListRecentUsageParams struct {
 	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
 }
 
+// ListDeletedAPIUsageParams defines parameters for ListDeletedAPIUsage.
+type ListDeletedAPIUsageParams struct {
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+}
+
 // ListUserStoresParams defines parameters for ListUserStores.
 type ListUserStoresParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -7612,6 +7669,18 @@ type ListWebhooksParams struct {
 
 	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
 	Search Search `form:"search,omitempty" json:"search,omitzero"`
+}
+
+// ListOpenAPIUsageParams defines parameters for ListOpenAPIUsage.
+type ListOpenAPIUsageParams struct {
+	// API Only this API
+	API string `form:"api,omitempty" json:"api,omitzero"`
+
+	// By The length of the intervals, in UTC. There are 48 hours, 90 days or 24 months.
+	By UsageBy `form:"by,omitempty" json:"by,omitzero"`
+
+	// KeyType Only the calls with this key type. The default is both.
+	KeyType UsageKeyType `form:"key_type,omitempty" json:"key_type,omitzero"`
 }
 
 // ListOperatorTokens is GET /admin/v1/admin-tokens: List cluster admin tokens, without their secret values.
@@ -7798,12 +7867,13 @@ func WithdrawAPIDraft(id string) Call[struct{}] {
 	return Call[struct{}]{req}
 }
 
-// GetAPIStatement is GET /admin/v1/apis/{id}/statement: Get one month of an API's usage as CSV, with a row for each subscriber and key type.
+// GetAPIStatement is GET /admin/v1/apis/{id}/statement: Get one month of an API's usage as CSV, with a row for each subscriber, key type and plan.
 func GetAPIStatement(id string, params *GetAPIStatementParams) Call[struct{}] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "GET", Path: "/admin/v1/apis/" + segment0 + "/statement"}
 	if params != nil {
 		setQuery(&req, "month", params.Month)
+		setQuery(&req, "created_at_ms", params.CreatedAtMs)
 	}
 	return Call[struct{}]{req}
 }
@@ -7823,6 +7893,7 @@ func GetAPIUsage(id string, params *GetAPIUsageParams) Call[APIUsage] {
 		setQuery(&req, "by", params.By)
 		setQuery(&req, "key_type", params.KeyType)
 		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "created_at_ms", params.CreatedAtMs)
 	}
 	return Call[APIUsage]{req}
 }
@@ -9377,6 +9448,16 @@ func ListRecentUsage(params *ListRecentUsageParams) Call[RecentUsageList] {
 	return Call[RecentUsageList]{req}
 }
 
+// ListDeletedAPIUsage is GET /admin/v1/usage/deleted-apis: List the deleted APIs whose usage and statements are kept.
+func ListDeletedAPIUsage(params *ListDeletedAPIUsageParams) Call[DeletedAPIUsageList] {
+	req := Request{Method: "GET", Path: "/admin/v1/usage/deleted-apis"}
+	if params != nil {
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+	}
+	return Call[DeletedAPIUsageList]{req}
+}
+
 // ListUserStores is GET /admin/v1/user-stores: List user stores by name.
 func ListUserStores(params *ListUserStoresParams) Call[UserStoreList] {
 	req := Request{Method: "GET", Path: "/admin/v1/user-stores"}
@@ -9659,4 +9740,16 @@ func TestWebhook(id string) Call[WebhookTest] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/webhooks/" + segment0 + "/test"}
 	return Call[WebhookTest]{req}
+}
+
+// ListOpenAPIUsage is GET /devportal/v1/applications/{id}/open-api-usage: List what an application has used of open APIs with plans, and what is left of their limits.
+func ListOpenAPIUsage(id string, params *ListOpenAPIUsageParams) Call[OpenAPIUsageList] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "GET", Path: "/devportal/v1/applications/" + segment0 + "/open-api-usage"}
+	if params != nil {
+		setQuery(&req, "api", params.API)
+		setQuery(&req, "by", params.By)
+		setQuery(&req, "key_type", params.KeyType)
+	}
+	return Call[OpenAPIUsageList]{req}
 }

@@ -18,6 +18,8 @@ func (h *openAPISuite) checkSubscriptions() {
 	call("GET", subscriptions+"/"+id, nil, 200)
 	call("GET", subscriptions+"/"+id+"/usage?by=day", nil, 200)
 	call("GET", subscriptions+"/"+id+"/usage?by=week", nil, 400)
+	call("GET", apps+"/"+app+"/open-api-usage", nil, 200)
+	call("GET", apps+"/"+app+"/open-api-usage?by=week", nil, 400)
 	call("DELETE", subscriptions+"/"+id+brief, nil, 200)
 	call("GET", subscriptions+"/"+id, nil, 404)
 	call("DELETE", subscriptions+"/"+id, nil, 404)

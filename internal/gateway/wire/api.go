@@ -18,6 +18,8 @@ type API struct {
 	Context string `json:"context,omitempty"`
 	Address string `json:"address,omitempty"`
 	Enabled bool   `json:"enabled"`
+	// CreatedAt tells it from other APIs of its name, in Unix milliseconds.
+	CreatedAt int64 `json:"created_at,omitempty"`
 	// Requires names the features without which the API must not be served; see UsedFeatures.
 	Requires []string `json:"requires,omitempty"`
 

@@ -13,8 +13,12 @@ const (
 	MaxCountBytes = 60 << 10
 	// MaxCallerBytes limits the name of a caller.
 	MaxCallerBytes = 800
-	// MaxReportAge is for how long a gateway may repeat a report.
+	// MaxReportAge is the highest age that a report states.
 	MaxReportAge = time.Hour
+	// RepeatFor is for how long a gateway may repeat a report. The cluster remembers for longer that it has it.
+	RepeatFor = 22 * time.Hour
+	// HeaderUnreported is in the polls of a gateway that has fallen behind with its reports. It has the Unix time since which.
+	HeaderUnreported = "X-Keyraft-Unreported-Since"
 )
 
 // CountKey identifies a count by its tenant, API, caller and key type.
@@ -60,6 +64,12 @@ type Count struct {
 	Figures  Figures         `json:"figures"`
 	Models   Models          `json:"models,omitempty"`   // they add up to Figures.ModelTokens
 	Refusals []LatestRefusal `json:"refusals,omitempty"` // oldest first
+
+	// APICreatedAt is API.CreatedAt. Without it, the leader tells by the round or the time which API of that name is meant.
+	APICreatedAt int64 `json:"api_created_at,omitempty"`
+	// UsagePlan is the plan that the calls are billed under, if that is not Plan: one of a public operation counts against none, and
+	// the plan may have changed when a call fails or is charged.
+	UsagePlan string `json:"usage_plan,omitempty"`
 
 	// What counts against a plan.
 	Plan        string `json:"plan,omitempty"`

@@ -2,9 +2,13 @@ package upgrade
 
 import (
 	"context"
+	"encoding/csv"
 	"fmt"
 	"net"
+	"slices"
+	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -92,4 +96,30 @@ func (s *site) startGatewayInProcess(credential string) string {
 // statementPath returns the path of this month's statement for the API with the subscriptions of c.
 func statementPath(c contents, now time.Time) string {
 	return apisPath + "/stock-" + c.Name + "/statement?month=" + now.UTC().Format("2006-01")
+}
+
+// checkUsageOutlivesItsAPI purges the API with the recorded calls of c, and gives its name to another.
+func (s *site) checkUsageOutlivesItsAPI(c contents) {
+	s.t.Helper()
+	name, statement := "stock-"+c.Name, statementPath(c, s.now())
+	before := s.Await(200, "GET", statement, nil)
+	want := sumServed(s.t, before.Body)
+	require.Positive(s.t, want)
+
+	s.Await(204, "DELETE", apisPath+"/"+name+"?purge=true", nil)
+	s.Await(201, "POST", apisPath, object{"name": name})
+	earlier := s.Await(200, "GET", statement+"&created_at_ms="+before.Header.Get("X-Keyraft-Created-At-Ms"), nil)
+	assert.GreaterOrEqual(s.t, sumServed(s.t, earlier.Body), want, "the test's own gateway may have reported since")
+	assert.Zero(s.t, sumServed(s.t, s.Await(200, "GET", statement, nil).Body))
+}
+
+func sumServed(t *testing.T, statement string) (sum int) {
+	rows, err := csv.NewReader(strings.NewReader(statement)).ReadAll()
+	require.NoError(t, err)
+	for _, row := range rows[1:] {
+		served, err := strconv.Atoi(row[slices.Index(rows[0], "served")])
+		require.NoError(t, err)
+		sum += served
+	}
+	return sum
 }

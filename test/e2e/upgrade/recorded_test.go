@@ -127,6 +127,7 @@ func (r *recording) checkDataFolder(t *testing.T, folder string) {
 		s.checkCalls(edge, c)
 		s.checkSameCluster(c)
 	}
+	s.checkUsageOutlivesItsAPI(r.Contents[0])
 }
 
 // checkBackup restores a recorded backup into a new cluster.
@@ -144,6 +145,7 @@ func (r *recording) checkBackup(t *testing.T) {
 		s.checkRestored(&r.Contents[i])
 	}
 	r.checkAuthenticator(s)
+	s.checkUsageOutlivesItsAPI(r.Contents[0])
 }
 
 // checkLog replays a recorded log, from its snapshot and from its first entry. This build must
