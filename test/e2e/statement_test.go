@@ -140,8 +140,6 @@ func TestStatementEqualsWhatTheBackendGot(t *testing.T) {
 	run("operator transfer-leader")
 	w.await("the same statement from the next leader", checkAll)
 
-	const warning = "its statements are gone until you undelete it"
-	run("api create unused")
-	require.NotContains(t, w.cli(first, "", "api", "delete", "unused", "--yes").err, warning)
-	require.Contains(t, w.cli(first, "", "api", "delete", "orders", "--yes").err, warning)
+	run("api delete orders --purge --yes")
+	w.await("the same statement after a purge", checkAll)
 }

@@ -48,8 +48,6 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		},
 		warning: "Gateways will refuse every token for this API.",
 		flags:   addAPIFlags, more: setAPIFields, changesAccess: allWrites, nextStep: suggestSubscription, notice: suggestConfirmation,
-
-		beforeDeletion: warnOfStatement,
 	}
 
 	cmd := kind.buildCommand(dial)

@@ -24,6 +24,7 @@ var usageSpans = map[string]string{"hour": "48 hours", "day": "90 days", "month"
 type usageFlags struct {
 	who         subscriberFlags
 	by, keyType string
+	deleted     deletedAPIFlag
 }
 
 // newUsageCommand builds "keyraft usage", which shows the calls of an API or of one subscription.
@@ -35,7 +36,7 @@ func newUsageCommand(dial dialer) *cobra.Command {
 Times are in UTC, and intervals without calls are left out.
 
 The API's developer sees all calls, and the sum for each subscriber. An application's developer
-sees those of her subscription, with what is left of its quota and why its latest calls were refused.
+sees its own, with what is left of its quota and why its latest calls were refused.
 For a bill, use "keyraft statement".`,
 		Example: "  keyraft usage orders\n  keyraft usage orders --application Shop --by day",
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -50,6 +51,7 @@ For a bill, use "keyraft statement".`,
 		}),
 	}
 	f.who.add(cmd)
+	f.deleted.add(cmd)
 	cmd.Flags().StringVar(&f.by, "by", "hour", "length of an interval: hour (for 48 hours), day (for 90 days) or month (for 24 months)")
 	cmd.Flags().StringVar(&f.keyType, "key-type", "", "count only the calls of production or sandbox keys")
 	addClientFlags(cmd)
@@ -64,6 +66,8 @@ func (f *usageFlags) check() error {
 		return usage.Errorf("--by %q is not known; use hour, day or month", f.by)
 	case !slices.Contains([]string{"", "PRODUCTION", "SANDBOX"}, strings.ToUpper(f.keyType)):
 		return usage.Errorf("--key-type %q is not known; use production or sandbox", f.keyType)
+	case f.namesSubscriber() && f.deleted != 0:
+		return usage.Errorf("a deleted API has no subscriptions; leave out the subscriber, and find it in the table")
 	case f.namesSubscriber():
 		return f.who.check()
 	}
@@ -85,8 +89,9 @@ func (f *usageFlags) fetch(ctx context.Context, a *api, name string) (json.RawMe
 	missing := errNoSubscription
 	if !f.namesSubscriber() {
 		query.Set("limit", mostSubscribers)
+		f.deleted.addTo(query)
 		answer, err := get("/admin/v1/apis/" + admin.EscapeName(name))
-		if !isForbidden(err) && admin.StatusOf(err) != http.StatusNotFound {
+		if f.deleted != 0 || !isForbidden(err) && admin.StatusOf(err) != http.StatusNotFound {
 			return answer, err
 		}
 		query.Del("limit")
@@ -98,6 +103,9 @@ func (f *usageFlags) fetch(ctx context.Context, a *api, name string) (json.RawMe
 	case err != nil:
 		return nil, err
 	case len(found) == 0:
+		if answer, err := f.fetchAtOpenAPI(ctx, a, name, query); answer != nil || err != nil {
+			return answer, err
+		}
 		return nil, missing
 	case len(found) > 1:
 		return nil, errors.New("several of your applications have subscribed to it; name one with --application")
@@ -105,19 +113,56 @@ func (f *usageFlags) fetch(ctx context.Context, a *api, name string) (json.RawMe
 	return get(found[0].collection + "/" + url.PathEscape(found[0].ID))
 }
 
-// warnOfStatement says what a deletion means for the bills of an API, if it has been called. The deletion reports any error itself.
-func warnOfStatement(ctx context.Context, a *api, name string) {
-	path := "/admin/v1/apis/" + admin.EscapeName(name) + "/usage"
-	answer, err := a.send(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: url.Values{"by": {"month"}}})
-	if err != nil {
-		return
+// fetchAtOpenAPI returns the usage of the caller's application at an API that it calls without a subscription, or nil.
+func (f *usageFlags) fetchAtOpenAPI(ctx context.Context, a *api, name string, query url.Values) (json.RawMessage, error) {
+	if f.who.clientID != "" {
+		return nil, nil
+	}
+	ids := []string{f.who.application}
+	if f.who.application == "" {
+		own, err := a.list(ctx, applicationRequest("GET", nil), maxOwnApplications)
+		if err != nil || len(own) == maxOwnApplications {
+			return nil, ignoreRefusal(err)
+		}
+		ids = make([]string, len(own))
+		for i, item := range own {
+			var app struct{ ID string }
+			if err := json.Unmarshal(item, &app); err != nil {
+				return nil, err
+			}
+			ids[i] = app.ID
+		}
 	}
 
-	var report struct{ Total json.RawMessage }
-	if json.Unmarshal(answer, &report) != nil || hasNoCalls(report.Total) {
-		return
+	var found []json.RawMessage
+	query.Set("api", name)
+	for _, id := range ids {
+		request := applicationRequest("GET", nil, id, "open-api-usage")
+		request.Query = query
+		items, err := a.list(ctx, request, 0)
+		if ignoreRefusal(err) != nil {
+			return nil, err
+		}
+		found = append(found, items...)
 	}
-	a.io.warn("This API has usage. Once it is deleted, its statements are gone until you undelete it, and a purge erases them.")
+
+	switch len(found) {
+	case 0:
+		return nil, nil
+	case 1:
+		return found[0], nil
+	}
+	return nil, errors.New("several of your applications have called it; name one with --application")
+}
+
+// maxOwnApplications is more than one developer has. An administrator sees all, and must name one.
+const maxOwnApplications = 200
+
+func ignoreRefusal(err error) error {
+	if isForbidden(err) || admin.StatusOf(err) == http.StatusNotFound {
+		return nil
+	}
+	return err
 }
 
 // usageReport is the usage of an API or of a subscription.
@@ -193,6 +238,10 @@ func (f *usageFlags) print(a *api, answer json.RawMessage) error {
 	if r.Total.ModelTokens > 0 {
 		figureColumns = slices.Concat(callColumns, modelTokenColumns)
 	}
+	tokenColumns := modelColumns
+	if slices.ContainsFunc(r.Total.Models, func(use admin.ModelUsage) bool { return use.CacheWriteTokens != nil }) {
+		tokenColumns = slices.Concat(modelColumns, []column{{"CACHE WRITES", "cache_write_tokens", nil}})
+	}
 	var plan []json.RawMessage
 	if r.Plan != nil {
 		plan = append(plan, r.Plan)
@@ -210,7 +259,7 @@ func (f *usageFlags) print(a *api, answer json.RawMessage) error {
 		rows    []json.RawMessage
 		columns []column
 	}{
-		{r.listModels(), modelColumns},
+		{r.listModels(), tokenColumns},
 		{r.Subscribers, slices.Concat(subscriberColumns, figureColumns)},
 		{plan, slices.Concat([]column{{"PLAN", "name", nil}}, limitsOfPlanColumns)},
 		{r.Limits, limitColumns},

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -55,6 +56,16 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	ann.line(2, "statement orders").says("--month " + month)
 	ann.line(1, "statement orders --month 1999-01").says("a month from")
 	ann.line(2, "usage orders --by week").says("hour, day or month")
+
+	root.line(0, "statement --deleted").says("no deleted API")
+	root.line(0, "api delete orders --purge --yes")
+	root.line(0, "api create orders")
+	deleted := root.object("statement --deleted")["items"].([]any)[0].(map[string]any)
+	createdAt := fmt.Sprintf("--created-at-ms %.0f", deleted["created_at_ms"])
+	root.line(0, "statement orders --month "+month).says(createdAt)
+	root.line(0, "statement orders --month "+month+" "+createdAt).says("name,owner,plan")
+	root.line(0, "usage orders "+createdAt).says("no calls")
+	ann.line(1, "statement orders --month "+month+" "+createdAt)
 }
 
 func TestPlanLimitsModelsAndTheirTokensAMinute(t *testing.T) {

@@ -38,8 +38,6 @@ type resourceKind struct {
 	nextStep func(answer json.RawMessage) string
 	// notice returns the last line below a record that is shown, or "". It takes the place of nextStep, and may be nil.
 	notice func(answer json.RawMessage) string
-	// beforeDeletion prints what else the deletion of this record costs. It may be nil.
-	beforeDeletion func(ctx context.Context, a *api, name string)
 }
 
 // printHint prints what to do next about the record in a response, if there is anything.
@@ -327,9 +325,6 @@ func (g resourceKind) newDeleteCommand(dial dialer) *cobra.Command {
 				req.Query.Set("purge", "true")
 			}
 
-			if g.beforeDeletion != nil {
-				g.beforeDeletion(cmd.Context(), api, args[0])
-			}
 			if err := g.review(cmd.Context(), api, args[0], req, "Deleting "+typedArg(cmd, 0)+": "+g.warning+describeUndo(cmd)); err != nil {
 				return err
 			}
