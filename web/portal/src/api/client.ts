@@ -265,9 +265,11 @@ export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) 
 
 /** save downloads an API response as a file. */
 export const save = async (path: string, name: string) => {
-  const url = URL.createObjectURL(await (await send(path, { headers: { Accept: '*/*' } })).blob())
+  const answer = await send(path, { headers: { Accept: '*/*' } })
+  const url = URL.createObjectURL(await answer.blob())
   Object.assign(document.createElement('a'), { href: url, download: name }).click()
   URL.revokeObjectURL(url)
+  return answer.headers
 }
 
 /**
@@ -275,7 +277,7 @@ export const save = async (path: string, name: string) => {
  * browser marks the request as same-origin. Browsers do that only over TLS or on localhost.
  */
 export const saveLarge = async (path: string, name: string) => {
-  if (!isSecureContext) return save(path, name)
+  if (!isSecureContext) return void (await save(path, name))
   await renew() // a download cannot be repeated if the token has expired
   Object.assign(document.createElement('a'), { href: base + path, download: name }).click()
 }

@@ -19,7 +19,7 @@ import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { BinLink } from '../parts/bin'
-import { APIUsage } from '../parts/calls'
+import { APIUsage, DeletedAPIUsage } from '../parts/calls'
 import { alternativesOf, entryPage } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
 import { Deprecate, DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
@@ -128,6 +128,7 @@ const All = () => {
         ]}
       />
       <BinLink kind="api" />
+      <DeletedAPIUsage />
       {admin && (
         <Group gap="xs">
           <Text size="sm" c="dimmed">

@@ -3,6 +3,7 @@ import { useMutation, useQuery } from '@tanstack/react-query'
 import { useContext, useEffect, useRef, useState } from 'react'
 import { call } from '../api/client'
 import type { EntryPage } from '../parts/catalogue'
+import { listOpenUsage } from '../parts/calls'
 import { builtIn } from '../parts/mapping'
 import { nameOf, type Operation, type Parameter } from '../parts/openapi'
 import { Copyable, Dialog, Failure, Loading, useAct } from '../parts/parts'
@@ -218,14 +219,18 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
   )
 }
 
-/** QuotaLeft shows a subscription's quota, which an answer's headers leave out while its rate is tighter. Counts arrive a moment late. */
-const QuotaLeft = ({ id, type }: { id: string; type: Credential['type'] }) => {
+/** QuotaLeft shows an application's quota, which an answer's headers leave out while its rate is tighter. Counts arrive a moment late. */
+const QuotaLeft = ({ api, of: { application, type } }: { api: string; of: Credential }) => {
   const t = useText()
+  const id = application.subscription?.id
   const usage = useQuery({
-    queryKey: ['subscriptions', 'usage', 'trial', id],
+    queryKey: ['subscriptions', 'usage', 'trial', application.id, api, id],
     staleTime: 0,
     refetchInterval: 2000,
-    queryFn: ({ signal }) => call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal }),
+    queryFn: async ({ signal }) =>
+      id
+        ? call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal })
+        : ((await listOpenUsage(application.id, signal, { api }))[0] ?? null),
   })
   const quota = usage.data?.limits.find((l) => l.kind === 'quota' && l.key_type === type)
   return (
@@ -263,7 +268,6 @@ const Result = ({
     figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
   const [calls, tokens] = [left(''), left('-Tokens')]
   const rate = api.plans?.find((plan) => plan.rate?.limit === figure('Limit') && figure('Reset') * 1000 < Date.now() + 3_700_000)?.rate
-  const subscription = credential?.application.subscription
   const isText = !/[\0\uFFFD]/.test(text.slice(0, 1000))
   return (
     <Stack gap="xs" ref={top}>
@@ -279,7 +283,7 @@ const Result = ({
           {span(t, ms)}
         </Text>
       </Group>
-      {rate && subscription && <QuotaLeft id={subscription.id} type={credential.type} />}
+      {rate && credential && <QuotaLeft api={api.name} of={credential} />}
       {calls && rate && <Text size="sm">{t('try.rate_left', { ...calls, per: t(`plans.per.${rate.per}`) })}</Text>}
       {calls && !rate && (
         <Text size="sm">

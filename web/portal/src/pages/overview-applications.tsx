@@ -3,6 +3,7 @@ import { useQueries, useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
+import { listOpenUsage } from '../parts/calls'
 import { entryPage, keyPage } from '../parts/catalogue'
 import { DeprecatedBadge } from '../parts/deprecation'
 import { Failure, Loading, Rows, Section } from '../parts/parts'
@@ -16,6 +17,8 @@ import { count, moment, useText, type Text as Texts } from '../text/text'
 type Schemas = components['schemas']
 type Usage = Schemas['SubscriptionUsage']
 type Limit = Usage['limits'][number]
+/** Access is a subscription, or stands for one at an open API that an application calls without. */
+type Access = Pick<Subscription, 'id' | 'api' | 'state'> & Partial<Subscription>
 
 const mostApplications = 10
 const mostUsages = 40 // each is a request
@@ -24,7 +27,7 @@ const soon = 30 * 86_400 // seconds
 const low = 0.1 // of a limit
 
 const pageOf = (id: string) => `/applications/${encodeURIComponent(id)}`
-const usagePage = (s: Subscription) => `${pageOf(s.application!)}?${new URLSearchParams({ tab: 'usage', of: s.api })}`
+const usagePage = (s: Access) => `${pageOf(s.application!)}?${new URLSearchParams({ tab: 'usage', of: s.api })}`
 const toneOf = (l: Limit) => (!l.remaining ? 'red' : l.remaining <= l.limit * low ? 'yellow' : undefined)
 
 /** readApplications returns the user's first applications, with their subscriptions and credentials. */
@@ -69,7 +72,7 @@ const listExpiring = (t: Texts, a: Application): Todo[] =>
   })
 
 /** listTodos returns what a developer should know of one subscription. */
-const listTodos = (t: Texts, a: Application, s: Subscription, usage?: Usage) => {
+const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) => {
   const todos: Todo[] = []
   const { api } = s
   for (const l of usage?.limits ?? []) {
@@ -118,8 +121,8 @@ export const OwnApplications = () => {
     refetchInterval: 60_000,
     queryFn: ({ signal }) => readApplications(signal),
   })
-  const all = data?.items.flatMap((a) => a.subscriptions.map((s) => ({ a, s }))) ?? []
-  const counted = all.filter(({ s }) => s.state === 'active' || s.state === 'blocked')
+  const subscribed = data?.items.flatMap((a) => a.subscriptions.map((s) => ({ a, s }))) ?? []
+  const counted = subscribed.filter(({ s }) => s.state === 'active' || s.state === 'blocked')
   const asked = counted.slice(0, mostUsages)
   const usages = useQueries({
     queries: asked.map(({ s: { id } }) => ({
@@ -130,22 +133,38 @@ export const OwnApplications = () => {
         call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal }),
     })),
   })
+  const openUsages = useQueries({
+    queries: (data?.items ?? []).map(({ id }) => ({
+      queryKey: ['subscriptions', 'usage', 'open', id],
+      staleTime: 0,
+      refetchInterval: 60_000,
+      queryFn: ({ signal }: { signal: AbortSignal }) => listOpenUsage(id, signal),
+    })),
+  })
   if (isPending) return <Loading />
   if (!data?.items.length) return <Failure error={error} />
 
-  const usageOf = (s: Subscription) => usages[asked.findIndex((one) => one.s === s)]?.data
+  const open = data.items.flatMap((a, i) =>
+    (openUsages[i].data ?? []).map((usage) => {
+      const s: Access = { id: `${a.id}/${usage.api}`, api: usage.api, application: a.id, state: 'active' }
+      return { a, s, usage }
+    }),
+  )
+  const all: { a: Application; s: Access }[] = [...subscribed, ...open]
+  const usageOf = (s: Access): Usage | undefined =>
+    open.find((one) => one.s === s)?.usage ?? usages[asked.findIndex((one) => one.s === s)]?.data
   const urgency = (todo: Todo) => ['red', 'yellow', undefined].indexOf(todo.tone)
   const todos = [...all.flatMap(({ a, s }) => listTodos(t, a, s, usageOf(s))), ...data.items.flatMap((a) => listExpiring(t, a))].sort(
     (a, b) => urgency(a) - urgency(b),
   )
-  const refusals = asked
+  const refusals = all
     .flatMap(({ a, s }) => usageOf(s)?.refusals.map((r) => ({ ...r, a, s })) ?? [])
     .sort((a, b) => b.at - a.at)
     .slice(0, mostRefusals)
   const isPartial = data.hasMore || counted.length > asked.length
   return (
     <>
-      <Failure error={error ?? usages.find((u) => u.error)?.error} />
+      <Failure error={error ?? [...usages, ...openUsages].find((u) => u.error)?.error} />
       {todos.length > 0 && (
         <Section title={t('home.attention')}>
           <ul className="tasks">
@@ -181,14 +200,16 @@ export const OwnApplications = () => {
                   </Badge>
                 )}
               </Group>
-              {a.subscriptions.length === 0 && (
+              {!all.some((one) => one.a === a) && (
                 <Text size="sm" c="dimmed">
                   {t('subs.empty')}
                 </Text>
               )}
-              {a.subscriptions.map((s) => (
-                <Subscribed key={s.id} of={s} usage={usageOf(s)} />
-              ))}
+              {all
+                .filter((one) => one.a === a)
+                .map(({ s }) => (
+                  <Subscribed key={s.id} of={s} usage={usageOf(s)} />
+                ))}
             </Stack>
           ))}
         </SimpleGrid>
@@ -232,7 +253,7 @@ export const OwnApplications = () => {
   )
 }
 
-const Subscribed = ({ of: s, usage }: { of: Subscription; usage?: Usage }) => {
+const Subscribed = ({ of: s, usage }: { of: Access; usage?: Usage }) => {
   const t = useText()
   const limits = s.state === 'active' ? (usage?.limits ?? []) : []
   return (

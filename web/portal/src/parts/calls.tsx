@@ -1,7 +1,7 @@
-import { Button, Group, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
+import { Alert, Button, Group, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { call, save } from '../api/client'
+import { call, collect, save } from '../api/client'
 import type { components } from '../api/schema'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 import { idOf } from './mapping'
@@ -85,21 +85,22 @@ const Bars = ({ of: { by, intervals, total }, kinds }: { of: Series; kinds: Kind
 /** Models lists the tokens of each model that a plan names, and then those of all others. */
 const Models = ({ of }: { of: Schemas['ModelUsage'][] }) => {
   const t = useText()
-  const kinds = ['input_tokens', 'output_tokens', 'cached_tokens'] as const
+  const writes = of.some((m) => m.cache_write_tokens) ? (['cache_write_tokens'] as const) : []
+  const kinds = ['input_tokens', 'output_tokens', 'cached_tokens', ...writes] as const
   return (
     <Rows
       rows={[...of.filter((m) => m.model), ...of.filter((m) => !m.model)]}
       rowKey={(m) => m.model}
       columns={[
         { head: t('calls.model'), cell: (m) => m.model || t('calls.other_models') },
-        ...kinds.map((kind) => ({ head: t(`calls.${kind}`), cell: (m: Schemas['ModelUsage']) => count(t, m[kind]) })),
+        ...kinds.map((kind) => ({ head: t(`calls.${kind}`), cell: (m: Schemas['ModelUsage']) => count(t, m[kind] ?? 0) })),
       ]}
     />
   )
 }
 
 /** Statement downloads one month of an API as CSV. It begins with the last month that is over. */
-const Statement = ({ api }: { api: string }) => {
+const Statement = ({ api, createdAt }: { api: string; createdAt?: number }) => {
   const t = useText()
   const now = new Date()
   const months = Array.from({ length: 24 }, (_, ago) => {
@@ -107,25 +108,35 @@ const Statement = ({ api }: { api: string }) => {
     return { value: start.toISOString().slice(0, 7), label: nameInterval(t, 'month', start.getTime() / 1000) }
   })
   const [month, setMonth] = useState(months[1].value)
-  const path = `/admin/v1/apis/${idOf(api)}/statement?month=${month}`
-  const download = useAct(() => save(path, `${api}-${month}.csv`), [])
+  const path = `/admin/v1/apis/${idOf(api)}/statement?month=${month}${createdAt ? `&created_at_ms=${createdAt}` : ''}`
+  const download = useAct(() => save(path, `${[api, createdAt, month].filter(Boolean).join('-')}.csv`), [])
+  const unreported = Number(download.data?.get('X-Keyraft-Unreported-Gateways') ?? 0)
+  const choose = (value: string) => {
+    setMonth(value)
+    download.reset()
+  }
   return (
     <Section title={t('calls.statement')} intro={t('calls.statement_help')}>
       <Failure error={download.error} />
       <Group align="end">
-        <NativeSelect label={t('calls.month')} data={months} value={month} onChange={(e) => setMonth(e.currentTarget.value)} />
+        <NativeSelect label={t('calls.month')} data={months} value={month} onChange={(e) => choose(e.currentTarget.value)} />
         <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
           {t('calls.download')}
         </Button>
       </Group>
+      {unreported > 0 && (
+        <Alert color="yellow" variant="light" role="alert" mt="sm">
+          {t('calls.unreported', { n: count(t, unreported) })}
+        </Alert>
+      )}
     </Section>
   )
 }
 
 /** useUsage loads usage every few seconds, and returns it with its chart, whose controls choose what is loaded. */
-const useUsage = <T extends Series>(key: string[], ask: (query: Query, signal: AbortSignal) => Promise<T>) => {
+const useUsage = <T extends Series>(key: string[], ask: (query: Query, signal: AbortSignal) => Promise<T>, by: Query['by'] = 'hour') => {
   const t = useText()
-  const [query, setQuery] = useState<Query>({ by: 'hour' })
+  const [query, setQuery] = useState<Query>({ by })
   const { data, error, isPending } = useQuery({
     queryKey: ['subscriptions', 'usage', ...key, query],
     queryFn: ({ signal }) => ask(query, signal),
@@ -189,14 +200,25 @@ const useUsage = <T extends Series>(key: string[], ask: (query: Query, signal: A
   return { data, chart }
 }
 
+/** listOpenUsage returns what an application has used of the open APIs that it calls without a subscription. */
+export const listOpenUsage = async (id: string, signal: AbortSignal, query: Partial<Query> & { api?: string } = {}) =>
+  (await call('get', '/devportal/v1/applications/{id}/open-api-usage', { path: { id }, query, signal })).items
+
 /** SubscriptionUsage shows one subscription's calls and what is left of its plan, to the API's developer unless `isOwn` is set. */
-export const SubscriptionUsage = ({ id, isOwn }: { id: string; isOwn?: boolean }) => {
+export const SubscriptionUsage = ({ id, isOwn }: { id: string; isOwn?: boolean }) => (
+  <CallerUsage
+    of={['subscription', id]}
+    ask={(query, signal) =>
+      isOwn
+        ? call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query, signal })
+        : call('get', '/admin/v1/subscriptions/{id}/usage', { path: { id }, query, signal })
+    }
+  />
+)
+
+const CallerUsage = ({ of, ask }: { of: string[]; ask: (query: Query, signal: AbortSignal) => Promise<Schemas['SubscriptionUsage']> }) => {
   const t = useText()
-  const { data, chart } = useUsage(['subscription', id], (query, signal) =>
-    isOwn
-      ? call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query, signal })
-      : call('get', '/admin/v1/subscriptions/{id}/usage', { path: { id }, query, signal }),
-  )
+  const { data, chart } = useUsage(of, ask)
   return (
     <>
       {data?.plan && (
@@ -258,33 +280,88 @@ export const SubscriptionUsage = ({ id, isOwn }: { id: string; isOwn?: boolean }
   )
 }
 
-/** ApplicationUsage shows a developer the usage of one of her application's subscriptions at a time. ?of=orders chooses the first. */
+/** ApplicationUsage shows a developer her application's usage of one API at a time. ?of=orders chooses the first. */
 export const ApplicationUsage = ({ id }: { id: string }) => {
   const t = useText()
   const [api, setAPI] = useState(new URLSearchParams(location.search).get('of'))
   const list = useQuery({ queryKey: ['applications', id, 'subscriptions'], queryFn: ({ signal }) => listSubscriptions(id, signal) })
-  if (!list.data) return list.isPending ? <Loading /> : <Failure error={list.error} />
-  const chosen = list.data.find((s) => s.api === api) ?? list.data.find((s) => s.state === 'active') ?? list.data[0]
-  if (!chosen) return <Empty>{t('calls.no_subscription')}</Empty>
+  const open = useQuery({
+    queryKey: ['subscriptions', 'usage', 'open', id],
+    staleTime: 0,
+    queryFn: ({ signal }) => listOpenUsage(id, signal),
+  })
+  if (list.isPending || open.isPending) return <Loading />
+  if (!list.data) return <Failure error={list.error} />
+
+  const called = (open.data ?? []).map(({ api }) => ({ api, id: '', state: 'active' }))
+  const all = [...list.data.filter((s) => !called.some((c) => c.api === s.api)), ...called]
+  const chosen = all.find((s) => s.api === api) ?? all.find((s) => s.state === 'active') ?? all[0]
+  if (!chosen) return open.error ? <Failure error={open.error} /> : <Empty>{t('calls.no_subscription')}</Empty>
   return (
     <>
       <NativeSelect
         label={t('api_keys.api')}
-        data={list.data.map((s) => s.api)}
+        data={all.map((s) => s.api)}
         value={chosen.api}
         onChange={(e) => setAPI(e.currentTarget.value)}
         maw={320}
       />
-      <SubscriptionUsage id={chosen.id} isOwn key={chosen.id} />
+      {chosen.id ? (
+        <SubscriptionUsage id={chosen.id} isOwn key={chosen.id} />
+      ) : (
+        <CallerUsage
+          key={chosen.api}
+          of={['open', id, chosen.api]}
+          ask={async (query, signal) => {
+            const [found] = await listOpenUsage(id, signal, { ...query, api: chosen.api })
+            if (!found) throw new Error(t('calls.empty'))
+            return found
+          }}
+        />
+      )}
     </>
   )
 }
 
-/** APIUsage shows an API's developer all its calls, and the sum for each subscriber. */
-export const APIUsage = ({ name }: { name: string }) => {
+/** DeletedAPIUsage shows the usage and the statements of a deleted API that the reader chooses, if there is any. */
+export const DeletedAPIUsage = () => {
   const t = useText()
-  const { data, chart } = useUsage(['api', name], (query, signal) =>
-    call('get', '/admin/v1/apis/{id}/usage', { path: { id: idOf(name) }, query, signal }),
+  const [value, choose] = useState('')
+  const { data } = useQuery({
+    queryKey: ['apis', 'deleted with usage'],
+    staleTime: 0,
+    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/usage/deleted-apis', { query: { cursor, limit: 1000 }, signal })),
+  })
+  if (!data?.length) return null
+
+  const choices = data.map((d) => ({
+    ...d,
+    value: `${d.created_at_ms}/${d.api}`,
+    label: d.deleted_at ? t('calls.deleted_at', { api: d.api, when: moment(t, d.deleted_at) }) : d.api,
+  }))
+  const chosen = choices.find((c) => c.value === value)
+  return (
+    <>
+      <NativeSelect
+        label={t('calls.deleted')}
+        data={[{ value: '', label: '–' }, ...choices.map(({ value, label }) => ({ value, label }))]}
+        value={value}
+        onChange={(e) => choose(e.currentTarget.value)}
+        maw={420}
+      />
+      {chosen && <APIUsage key={value} name={chosen.api} createdAt={chosen.created_at_ms} />}
+    </>
+  )
+}
+
+/** APIUsage shows an API's developer all its calls, and the sum for each subscriber. createdAt selects a deleted API. */
+export const APIUsage = ({ name, createdAt }: { name: string; createdAt?: number }) => {
+  const t = useText()
+  const { data, chart } = useUsage(
+    ['api', name, String(createdAt)],
+    (query, signal) =>
+      call('get', '/admin/v1/apis/{id}/usage', { path: { id: idOf(name) }, query: { ...query, created_at_ms: createdAt }, signal }),
+    createdAt ? 'month' : 'hour',
   )
   const rows: Schemas['SubscriberUsage'][] = data
     ? [...data.subscribers, { ...data.others, subscription: '', application_name: t('calls.others') }].filter(hasAny)
@@ -314,7 +391,7 @@ export const APIUsage = ({ name }: { name: string }) => {
           )}
         </Section>
       )}
-      <Statement api={name} />
+      <Statement api={name} createdAt={createdAt} />
     </>
   )
 }

@@ -54,8 +54,14 @@ export const plans = {
   'calls.input_tokens': 'Eingabe',
   'calls.output_tokens': 'Ausgabe',
   'calls.cached_tokens': 'Eingabe aus dem Cache',
+  'calls.cache_write_tokens': 'In den Cache geschriebene Eingabe',
+  'calls.unreported':
+    'Diese Monatsübersicht ist womöglich unvollständig. Gateways, die noch nicht berichtet haben: {n}. Laden Sie sie erneut herunter, wenn diese wieder erreichbar sind.',
+  'calls.deleted': 'Nutzung einer gelöschten API',
+  'calls.deleted_at': '{api}, gelöscht: {when}',
   'calls.statement': 'Monatsübersicht',
-  'calls.statement_help': 'Ein Monat als CSV, für die Rechnung. Sie hat eine Zeile je Abonnent und Schlüsseltyp, auch für ehemalige.',
+  'calls.statement_help':
+    'Ein Monat als CSV, für die Rechnung. Sie hat eine Zeile je Abonnent, Schlüsseltyp und Tarif, auch für ehemalige.',
   'calls.month': 'Monat',
   'calls.download': 'Monatsübersicht herunterladen',
   'calls.period': 'Zeitraum',
@@ -75,7 +81,7 @@ export const plans = {
   'calls.refusals': 'Letzte Ablehnungen',
   'calls.when': 'Wann',
   'calls.reason': 'Grund',
-  'calls.no_subscription': 'Die Nutzung wird je Abonnement gezählt, und diese Anwendung hat noch keines.',
+  'calls.no_subscription': 'Diese Anwendung hat noch kein Abonnement und hat keine offene API mit einem Tarif aufgerufen.',
   'calls.others': 'Alle anderen Aufrufer',
   'calls.more': 'Nicht gezeigte Abonnenten mit weniger Aufrufen: {n}',
 }

@@ -517,8 +517,7 @@ export const de: Record<string, string> = {
   'apis.public': 'Kein Token nötig',
   'apis.add': 'Operation hinzufügen',
   'apis.delete_help': 'Gateways lehnen dort ab dann jedes Token ab.',
-  'apis.delete_usage':
-    'Auch die Nutzungsdaten kommen in den Papierkorb. Laden Sie vorher die Monatsübersichten herunter, die Sie noch abrechnen müssen.',
+  'apis.delete_usage': 'Nutzungsdaten und Monatsübersichten bleiben 24 Monate erhalten, unter der Liste der APIs.',
   'apis.try': 'Ein Token testen',
 
   'apps.title': 'Anwendungen',

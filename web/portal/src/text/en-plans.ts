@@ -53,8 +53,13 @@ export const plans = {
   'calls.input_tokens': 'Input',
   'calls.output_tokens': 'Output',
   'calls.cached_tokens': 'Cached input',
+  'calls.cache_write_tokens': 'Input written to the cache',
+  'calls.unreported': 'This statement may be incomplete. Gateways that have not reported yet: {n}. Download it again when they are back.',
+  'calls.deleted': 'Usage of a deleted API',
+  'calls.deleted_at': '{api}, deleted: {when}',
   'calls.statement': 'Statement',
-  'calls.statement_help': 'One month as CSV, for a bill. It has a row for each subscriber and key type, also for those who have left.',
+  'calls.statement_help':
+    'One month as CSV, for a bill. It has a row for each subscriber, key type and plan, also for those who have left.',
   'calls.month': 'Month',
   'calls.download': 'Download statement',
   'calls.period': 'Period',
@@ -74,7 +79,7 @@ export const plans = {
   'calls.refusals': 'Latest refusals',
   'calls.when': 'When',
   'calls.reason': 'Reason',
-  'calls.no_subscription': 'Usage is counted for each subscription, and this application has none yet.',
+  'calls.no_subscription': 'This application has no subscription yet, and has called no open API that has a plan.',
   'calls.others': 'All other callers',
   'calls.more': 'Subscribers with fewer calls that are not shown: {n}',
 }

@@ -512,7 +512,7 @@ export const en = {
   'apis.public': 'No token needed',
   'apis.add': 'Add operation',
   'apis.delete_help': 'Gateways will reject all tokens for this API.',
-  'apis.delete_usage': 'Its usage goes to the bin with it, so first download the statements that you have yet to bill.',
+  'apis.delete_usage': 'Its usage and statements stay for 24 months, below the list of APIs.',
   'apis.try': 'Test a token',
 
   'apps.title': 'Applications',
