@@ -83,6 +83,7 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
 	s.SetLevel(c.GetLevel())
 	for _, t := range s.Tenants() {
 		s.reviewPartners(t.GetId())
+		s.IndexBroughtAudiences(t.GetId())
 	}
 	s.openUsageBooks()
 	return command.Result{}

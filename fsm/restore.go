@@ -190,6 +190,9 @@ func (r *restore) run() (err error) {
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.skipLostEvents(max(r.backup.Head(), r.running.Head(), r.plan.Head))
 	r.SetLevel(uint32(r.running.Counters().Level))
+	for _, t := range r.Tenants() { // the backup may be from before feature level 2
+		r.IndexBroughtAudiences(t.GetId())
+	}
 
 	r.copyTables()
 	r.openUsageBooks() // before the APIs of the two sides are merged

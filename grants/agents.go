@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
 )
@@ -47,14 +48,14 @@ func continuesDelegation(client *state.Client, s *presentedToken) bool {
 }
 
 // isHandedToAgent reports whether an agent may exchange the access token s, although s is not addressed to it.
-// The token must belong to the agent's parent, be a plain token of its owner, or name the agent in may_act
+// The token must belong to the agent's parent, or name the agent in may_act
 // (RFC 8693 §4.4).
 func isHandedToAgent(in *Input, s *presentedToken) bool {
 	client := in.Client
 	if client.GetAgent() == nil {
 		return false
 	}
-	if continuesDelegation(client, s) || isPlainTokenOfOwner(in, s) {
+	if continuesDelegation(client, s) {
 		return true
 	}
 	var mayAct actor // checkMayAct compares the other fields
@@ -63,12 +64,12 @@ func isHandedToAgent(in *Input, s *presentedToken) bool {
 		(mayAct.Subject == client.GetId() || mayAct.ClientID == client.GetId())
 }
 
-// isPlainTokenOfOwner reports whether s is a token of the agent's owner that names no API. Only a top-level agent
+// isPlainTokenOfOwner reports whether s is a token of the agent's owner for the issuer. Only a top-level agent
 // that an administrator has approved may exchange it. Children get their tokens through their parent.
 func isPlainTokenOfOwner(in *Input, s *presentedToken) bool {
 	agent := in.Client.GetAgent()
-	return agent.Parent() == "" && in.Client.IsApproved() &&
-		s.subject == agent.GetOwner() && slices.Equal(s.local.Audience, []string{in.Issuer})
+	return agent != nil && agent.Parent() == "" && in.Client.IsApproved() &&
+		s.subject == agent.GetOwner() && slices.Contains(s.local.Audience, in.Issuer) && !slices.ContainsFunc(s.local.Audience, match.IsOnlyAt)
 }
 
 // agentActClaim returns the act claim for an exchange by an agent. next is the new actor, whose Act holds the
@@ -144,7 +145,7 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 
 	out.exchangedID = s.local.JTI
 	ownToken := continuesDelegation(in.Client, s) || agent != nil && s.isIDToken
-	namesAPI := slices.ContainsFunc(s.audience, func(a string) bool { return a != in.Issuer && a != in.Client.GetId() })
+	namesAPI := !slices.Contains(s.audience, in.Issuer) && slices.ContainsFunc(s.audience, func(a string) bool { return a != in.Client.GetId() })
 	for _, target := range out.Audience {
 		if oauth.HasAudience(s.audience, target) {
 			continue

@@ -2,6 +2,7 @@ package grants
 
 import (
 	"cmp"
+	"errors"
 	"net/url"
 	"slices"
 	"strings"
@@ -12,13 +13,13 @@ import (
 )
 
 // maxTargets limits the number of resource and audience parameters in a request.
-const maxTargets = 16
+const maxTargets = policy.MaxAudiences
 
 // ParseTargets returns the resource and audience parameters of a request that a user will approve. It returns
 // invalid_target if the client may not ask for one of them. issuer is the tenant's issuer identifier.
 //
 // If there are no such parameters and no administrator has approved the client, it returns the default
-// audience of the client's application, if that applies. A developer chose that audience, so the user must
+// audience of the client's application, if that applies, and the token's others. A developer chose that audience, so the user must
 // see it on the consent page.
 func ParseTargets(v *state.View, tenant *state.Tenant, client *state.Client, issuer string, form Form) ([]string, error) {
 	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer}
@@ -27,7 +28,7 @@ func ParseTargets(v *state.View, tenant *state.Tenant, client *state.Client, iss
 		return targets, err
 	}
 	if audience, from := policy.defaultAudience(form.Get("scope")); from == fromApplication {
-		return []string{audience}, nil
+		return listTargetsBeside(&policy, audience, form.Get("scope"))
 	}
 	return nil, nil
 }
@@ -101,6 +102,36 @@ func narrowAudience(in *Input, allowed []string) ([]string, error) {
 	return targets, nil
 }
 
+// decideAndMarkAudience runs decideAudience and markRoles. Each audience takes room in the token's origin, so a token that has too
+// little does without those that nobody has asked for.
+func (p *Pipeline) decideAndMarkAudience(x *tokenRequest) error {
+	x.caller = nil // a retry has another view
+	x.hasUnasked = false
+	scope := x.out.Scope
+	for x.isSparing = false; ; x.isSparing = true {
+		if err := x.decideAudience(); err != nil {
+			return err
+		}
+		err := p.markRoles(x)
+		lacksRoom := errors.Is(err, errTooManyAPIs) || errors.Is(err, errLongChain)
+		if !lacksRoom || !x.hasUnasked || x.isSparing {
+			return err
+		}
+		x.out.Scope = scope
+		x.out.Audience = nil
+	}
+}
+
+// findCaller returns whose subscriptions count for the token. It reads them from disk once for each decision.
+func (x *tokenRequest) findCaller() (_ *policy.Caller, err error) {
+	if x.caller == nil {
+		holder := policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
+		holder.RootClient = x.out.RootClient
+		x.caller, err = holder.Caller()
+	}
+	return x.caller, err
+}
+
 // decideAudience completes the audience of a token after the grant has decided on the token's subject. It
 // applies the default audience, and checks each audience against the current rules of the APIs.
 func (x *tokenRequest) decideAudience() error {
@@ -167,169 +198,8 @@ func (x *tokenRequest) listDefaultAudiences(policy *audiencePolicy) (defaults []
 		defaults = x.out.Audience
 	}
 	x.out.Audience = named
+	x.hasUnasked = false
 	return defaults
-}
-
-// applyDefaultAudience sets the access token's audience when neither the request nor the grant names one. It
-// uses those that the scopes bring, or the default of the client, its application or the tenant, and checks that the client may have it.
-func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy) error {
-	brought, needsDefault, err := x.findAudiencesOfScopes(policy)
-	if err != nil {
-		return err
-	}
-	if len(brought) > 0 && !needsDefault {
-		x.out.Audience = brought
-		return x.addAudiences(policy, false)
-	}
-
-	audience, from := policy.defaultAudience(x.out.Scope)
-	switch from {
-	case fromServer:
-		if audience != policy.issuer { // the recipient of encrypted tokens
-			err = policy.checkTarget(audience, true)
-		}
-	case fromClient:
-		err = policy.checkTarget(audience, false)
-	case fromApplication:
-		if err = policy.checkTarget(audience, false); err == nil {
-			err = x.checkConsented(policy, audience)
-		}
-	case fromTenant:
-		// A tenant's default must not keep people from signing in to applications that do not call the API.
-		if err = policy.checkTarget(audience, false); isRefusal(err) {
-			audience = policy.issuer
-			err = nil
-		}
-	}
-	x.defaultAudience[0] = audience
-	x.out.Audience = x.defaultAudience[:]
-	if err != nil {
-		return err
-	}
-
-	for _, target := range brought {
-		if !oauth.SameAudience(target, audience) {
-			x.out.Audience = append(x.out.Audience, target)
-		}
-	}
-	return x.addAudiences(policy, len(brought) == 0 && from != fromClient && audience == policy.issuer)
-}
-
-// findAudiencesOfScopes returns the audiences of the APIs that use the scopes which the request has named, as far as the client may
-// have them (RFC 9068 §3). needsDefault is true if one of these APIs has no audience.
-func (x *tokenRequest) findAudiencesOfScopes(policy *audiencePolicy) (brought []string, needsDefault bool, err error) {
-	offered, err := x.listAudiencesOfScopes(policy)
-	if err != nil {
-		return nil, false, err
-	}
-
-	for _, target := range offered {
-		if target == state.DefaultAudience {
-			needsDefault = true
-			continue
-		}
-		if oauth.HasAudience(brought, target) {
-			continue
-		}
-		mayAdd, err := x.mayAdd(policy, target)
-		if err != nil {
-			return nil, false, err
-		}
-		if mayAdd {
-			brought = append(brought, target)
-		}
-		if len(brought) > maxTargets {
-			return nil, false, errTooManyAudiences
-		}
-	}
-	return brought, needsDefault, nil
-}
-
-// listAudiencesOfScopes returns what policy.Caller.AppendAudiencesOf does for all the token's scopes, if the request has named them.
-func (x *tokenRequest) listAudiencesOfScopes(p *audiencePolicy) (offered []string, err error) {
-	d := &x.out
-	if x.in.Scope == "" && !d.Authorization.GetScopeGiven() || hasOwnScope(d.Scope) {
-		return nil, nil
-	}
-
-	var caller *policy.Caller
-	for name := range strings.FieldsSeq(d.Scope) {
-		if !p.v.IsScopeOfAPI(p.tenant.GetId(), name) {
-			continue
-		}
-		if caller == nil {
-			holder := p.holder()
-			if caller, err = holder.Caller(); err != nil {
-				return nil, err
-			}
-		}
-		offered = caller.AppendAudiencesOf(offered, name)
-	}
-
-	// Where APIs share their scopes, one that gives only read must not cost the token its write at the others.
-	costsScope := func(target string) bool {
-		return caller.NarrowScope(oauth.NormalizeAudience(target), d.Scope) != d.Scope
-	}
-	if fitting := slices.DeleteFunc(slices.Clone(offered), costsScope); len(fitting) > 0 {
-		return fitting, nil
-	}
-	return offered, nil
-}
-
-// mayAdd reports whether the token may get an audience that its request has not named.
-func (x *tokenRequest) mayAdd(policy *audiencePolicy, target string) (bool, error) {
-	if x.out.passesOn && !mayExchangeFor(policy.client, target) {
-		return false, nil
-	}
-	if holder := policy.holder(); !canDecrypt(policy.v, policy.client, target) || holder.ExceedsAgent(target) {
-		return false, nil
-	}
-
-	err := policy.checkTarget(target, true)
-	if isRefusal(err) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-var errTooManyAudiences = oauth.InvalidScope.Withf("the token would have more than %d audiences; name a resource, or ask for fewer scopes", maxTargets)
-
-// addAudiences adds the client's extra_audiences and those of scopes and roles to the default audience, or
-// replaces it if it is only a fallback. It leaves out what an API's rule refuses. A token for Keyraft's own APIs gets
-// none, because their servers could use it here.
-func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) error {
-	d, client := &x.out, policy.client
-	var offered []string
-	for _, target := range client.GetExtraAudiences() {
-		if client.IsApproved() && policy.isListed(target) && !isRefusal(policy.checkTarget(target, false)) {
-			offered = append(offered, target)
-		}
-	}
-	for name := range strings.SplitSeq(d.Scope, " ") {
-		scope := policy.v.Scope(policy.tenant.GetId(), name)
-		offered = append(offered, scope.GetAudiences()...)
-	}
-	token := x.describeToken()
-	offered = append(offered, token.Audiences()...)
-	if hasOwnScope(d.Scope) {
-		return nil
-	}
-
-	for _, target := range offered {
-		switch mayAdd, err := x.mayAdd(policy, target); {
-		case err != nil:
-			return err
-		case !mayAdd:
-		case isFallback:
-			d.Audience, isFallback = []string{target}, false
-		case !oauth.HasAudience(d.Audience, target):
-			d.Audience = append(d.Audience, target)
-		}
-	}
-	if len(d.Audience) > maxTargets {
-		return errTooManyAudiences
-	}
-	return nil
 }
 
 // checkConsented returns invalid_target if a client requests a user's token for an audience (target) that the

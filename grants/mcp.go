@@ -19,7 +19,7 @@ type mcpOffer struct {
 }
 
 // NarrowScopeFor returns the part of the asked scope that package policy allows, for a request that a user approves. user
-// is nil until she has signed in. Any other scope causes invalid_scope, or is left out if the tenant sets narrow_scopes.
+// is nil until she has signed in. Any other scope causes invalid_scope, or is left out by narrow_scopes or narrow_user_scopes.
 //
 // The tokens are for the audiences in targets. If these are MCP servers, a client that registered itself may also have
 // their scopes and offline_access, and an empty request yields the server-wide scopes. For any client, scopes that the user

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -40,6 +41,9 @@ type tokenRequest struct {
 	userinfoClaims  []string             // see tokens.Claims.Userinfo
 	recipientKey    verify.EncryptionKey // key for encrypting the access token, if any
 	defaultAudience [1]string            // backs out.Audience without an allocation
+	hasUnasked      bool                 // out.Audience may have more than the request has asked for
+	isSparing       bool                 // the token has no room for these
+	caller          *policy.Caller       // see findCaller
 	auth            clients.Authenticated
 	withoutClient   bool                  // auth.Client was derived from the grant's assertion
 	namedBy         *assertion            // that assertion
@@ -300,10 +304,7 @@ func (p *Pipeline) prepareClaims(x *tokenRequest) error {
 		return err
 	}
 	if x.out.Only != FrontID {
-		if err := x.decideAudience(); err != nil {
-			return err
-		}
-		if err := p.markRoles(x); err != nil {
+		if err := p.decideAndMarkAudience(x); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,8 @@ const (
 	markerSize       = 48
 )
 
+var errTooManyAPIs = oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
+
 type clientScope struct{ client, scope string }
 
 // markRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, or a subscription, so that
@@ -72,7 +74,7 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 		entries = append(entries, p.markScopesOfClient(x, verify.MaxDerivedFrom-len(entries)-len(d.DerivedFrom))...)
 	}
 	if len(entries) > verify.MaxDerivedFrom {
-		return oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
+		return errTooManyAPIs
 	}
 
 	if len(d.DerivedFrom) == 0 {
@@ -116,9 +118,7 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 		return nil, nil
 	}
 
-	holder := policy.ForClient(in.View, in.Tenant, in.Client)
-	holder.RootClient = d.RootClient
-	caller, err := holder.Caller()
+	caller, err := x.findCaller()
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +134,9 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 	}
 
 	for _, audience := range d.Audience {
+		if audience == in.Issuer && !in.View.HasAPIWith(tenant, audience) { // only gateways take it, and they know the subscriptions
+			continue
+		}
 		audience = oauth.NormalizeAudience(audience)
 		if err := x.narrowScopeAt(caller, audience); err != nil {
 			return nil, err

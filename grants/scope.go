@@ -17,6 +17,11 @@ const maxScopes = 256
 // errLeftOut makes narrow go on without a scope.
 var errLeftOut = errors.New("the scope is left out")
 
+var (
+	errNothingAllowed = oauth.InvalidScope.With("none of the scopes that were asked for is allowed")
+	errTooManyScopes  = oauth.InvalidScope.Withf("the client has more than %d scopes, which do not fit into a token; name those that it needs in scope", maxScopes)
+)
+
 // narrow returns the asked scopes that check accepts, in order and without duplicates (RFC 6749 §3.3). check returns nil,
 // errLeftOut, or the error for the whole request. At least one scope must remain. narrow allocates only if one goes.
 func narrow(asked string, check func(name string) error) (string, error) {
@@ -42,7 +47,7 @@ func narrow(asked string, check func(name string) error) (string, error) {
 
 	switch len(kept) {
 	case 0:
-		return "", oauth.InvalidScope.With("none of the scopes that were asked for is allowed")
+		return "", errNothingAllowed
 	case strings.Count(asked, " ") + 1:
 		return asked, nil
 	}
@@ -81,12 +86,14 @@ type scopeRequest struct {
 	forUser     bool
 	drop        bool // leave out what is denied, instead of failing
 	dropForUser bool // the same, but only for what the user lacks a role for
+	narrowsUser bool // the same, except for Keyraft's own scopes, without which a tool for Keyraft can do nothing
 }
 
 // scopesForUser returns the request for a user's token. user is nil if she is not known yet.
 func scopesForUser(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User) scopeRequest {
 	holder, drop := policy.ForUser(v, tenant, client, user), tenant.GetSettings().GetNarrowScopes()
-	return scopeRequest{Holder: holder, v: v, tenant: tenant, client: client, forUser: true, drop: drop}
+	narrowsUser := user.GetId() != "" && tenant.GetSettings().GetNarrowUserScopes()
+	return scopeRequest{Holder: holder, v: v, tenant: tenant, client: client, forUser: true, drop: drop, narrowsUser: narrowsUser}
 }
 
 // scopesForClient returns the request for a token without a user.
@@ -114,7 +121,7 @@ func (r *scopeRequest) decide(asked string) (string, error) {
 	}
 
 	// Programs often ask for openid in every grant, so a client's scopes that need a user are passed over.
-	passedOver := false
+	passedOver, lacksRole := false, ""
 	scope, err := narrow(asked, func(name string) error {
 		err := r.CheckScope(name)
 		denial, isDenied := errors.AsType[policy.Denial](err)
@@ -124,23 +131,29 @@ func (r *scopeRequest) decide(asked string) (string, error) {
 		case denial == policy.ErrNeedsUser && isUserOnlyScope(name):
 			passedOver = true
 			return nil
-		case r.drop, r.dropForUser && denial == policy.ErrNeedsRole:
+		case r.drop:
+			return errLeftOut
+		case denial == policy.ErrNeedsRole && (r.dropForUser || r.narrowsUser && !hasOwnScope(name)):
+			lacksRole = name
 			return errLeftOut
 		}
 		return r.explain(name, denial)
 	})
+	if lacksRole != "" && errors.Is(err, errNothingAllowed) {
+		return "", r.explain(lacksRole, policy.ErrNeedsRole)
+	}
 	if passedOver {
 		scope = strings.Join(slices.DeleteFunc(strings.Fields(scope), isUserOnlyScope), " ")
 	}
 	return scope, err
 }
 
-// keepAllowed joins the scopes that the holder may have, except those that skip names.
+// keepAllowed joins the scopes that the holder may have, except those that skip names. It refuses more than a token can hold.
 func (r *scopeRequest) keepAllowed(scopes []string, skip func(string) bool) (string, error) {
 	var space [16]string
 	kept := space[:0]
 	for _, name := range scopes {
-		if skip(name) || slices.Contains(kept, name) || len(kept) == maxScopes {
+		if skip(name) || slices.Contains(kept, name) {
 			continue
 		}
 		err := r.CheckScope(name)
@@ -149,6 +162,9 @@ func (r *scopeRequest) keepAllowed(scopes []string, skip func(string) bool) (str
 		}
 		if err == nil {
 			kept = append(kept, name)
+		}
+		if len(kept) > maxScopes {
+			return "", errTooManyScopes
 		}
 	}
 	return strings.Join(kept, " "), nil

@@ -241,6 +241,10 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 
 	s := presentOwn(found, found.Audience)
 	forClient := mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s)
+	if !forClient && role == "subject" && isPlainTokenOfOwner(in, s) { // its APIs are those of another client, and do not pass on
+		forClient = true
+		s.audience = []string{in.Issuer}
+	}
 	if found.Tenant != in.Tenant.GetId() || !forClient {
 		return nil, errNotExchangeable(role, "is active, but not meant for this client or tenant")
 	}

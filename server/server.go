@@ -387,7 +387,7 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 			Id: tokens.DefaultTenant, DisplayName: "Default", CreatedAt: time.Now().UnixMilli(),
 			Settings: &state.TenantSettings{
 				SigningAlg: s.cfg.Tokens.SigningAlg, AccessTokenLifetime: int64(s.cfg.Tokens.AccessTokenLifetime / time.Second),
-				RefuseUnknownScopes: true,
+				RefuseUnknownScopes: true, NarrowUserScopes: true,
 			},
 		},
 	}

@@ -36,7 +36,8 @@ const (
 	tokensRefused      = "tokens_refused"
 	audienceChanged    = "audience_changed"
 	audienceRestricted = "audience_restricted"
-	scopeNeeded        = "scope_needed" // the caller can get the scope, but its tokens may lack it
+	audienceNeeded     = "audience_needed" // the caller can get the audience, but must now name it
+	scopeNeeded        = "scope_needed"    // the caller can get the scope, but its tokens may lack it
 	operationRefused   = "operation_refused"
 	callerDeleted      = "caller_deleted"
 	callerDisabled     = "caller_disabled"
@@ -114,7 +115,7 @@ func Find(ctx context.Context, before, after *state.View, writes *Writes, reader
 		x := &comparison{
 			ctx: ctx, tenant: tenant, reader: reader, report: report, budget: &budget,
 			before: newSide(before, tenant, now.Unix()), after: newSide(after, tenant, now.Unix()),
-			questions: map[string]*question{}, callers: map[string][]caller{},
+			questions: map[string]*question{}, callers: map[string][]caller{}, lostReaches: map[state.ClientRef]lostReach{},
 		}
 		if x.after.tenant == nil {
 			continue
@@ -142,6 +143,7 @@ type comparison struct {
 	budget        *int
 	before, after *side
 	managerRisks  map[uint64]string
+	lostReaches   map[state.ClientRef]lostReach
 
 	questions map[string]*question // by API
 	callers   map[string][]caller  // by holder

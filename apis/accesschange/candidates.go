@@ -92,7 +92,7 @@ func (x *comparison) ask(s subject) error {
 			x.questionAbout(api).holders[holder] = true
 		}
 	}
-	return nil
+	return x.askAboutReach(next, holders, s.holder == "")
 }
 
 func (x *comparison) askAboutScope(name string) {

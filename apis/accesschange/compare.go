@@ -299,6 +299,7 @@ type apiPair struct {
 	risks         []risk
 	lostRoutes    []lostRoute
 	managerRisks  map[uint64]string
+	lostReaches   map[state.ClientRef]lostReach
 	verdicts      map[[2]rights]outcome
 }
 
@@ -323,7 +324,7 @@ func (x *comparison) newPair(name string) (*apiPair, error) {
 	after, errAfter := x.after.readVersion(name)
 	p := &apiPair{
 		name: name, before: before, after: after, risks: listAPIRisks(before.api, after.api), managerRisks: x.managerRisks,
-		verdicts: map[[2]rights]outcome{},
+		lostReaches: x.lostReaches, verdicts: map[[2]rights]outcome{},
 	}
 	for _, audience := range slices.Concat(before.api.GetAudience(), after.api.GetAudience()) {
 		if before.v.HasAPIWith(x.tenant, audience) != after.v.HasAPIWith(x.tenant, audience) {
@@ -361,7 +362,7 @@ func (p *apiPair) compare(c caller) (outcome, error) {
 		p.verdicts[[2]rights{before, after}] = result
 	}
 	if result.had && result.loss == nil {
-		result.loss = cmp.Or(p.findRisk(c), p.findLostRoute(c, before))
+		result.loss = cmp.Or(p.findRisk(c), p.findLostRoute(c, before), p.findLostReach(c, after))
 	}
 
 	if c.app != nil || p.before.findAbsence(c) != "" || p.after.findAbsence(c) != "" {

@@ -49,6 +49,9 @@ type SubscriptionInfo struct {
 	AllScopes bool     `json:"all_scopes"`           // they follow the API
 	GrantedBy string   `json:"granted_by,omitempty"` // approver or rule
 
+	// MissingScopes are those of an active subscription that its holder cannot get. Scopes has them only if its terms name them.
+	MissingScopes []MissingScope `json:"missing_scopes,omitempty"`
+
 	// An active subscription asks for these beyond what it has.
 	ProductionRequested bool     `json:"production_requested,omitempty"`
 	RequestedScopes     []string `json:"requested_scopes,omitempty"`
@@ -131,6 +134,12 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 	if s.IsActive() {
 		info.ProductionRequested = s.GetAsked().HasProduction() && !s.GetGranted().HasProduction()
 		info.RequestedScopes = s.GetAsked().ScopesBeyond(api, s.GetGranted())
+		info.MissingScopes = findMissingScopes(v, s, info.Scopes)
+	}
+	if info.AllScopes {
+		info.Scopes = slices.DeleteFunc(info.Scopes, func(name string) bool {
+			return slices.ContainsFunc(info.MissingScopes, func(m MissingScope) bool { return m.Scope == name })
+		})
 	}
 	return info
 }

@@ -249,7 +249,7 @@ components:
         reason:
           type: string
           description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
-          enum: [api_deleted, api_disabled, api_sunset, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
+          enum: [api_deleted, api_disabled, api_sunset, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_needed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
         operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
         audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
 

@@ -377,6 +377,16 @@ components:
         production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that it gives while it is active. At an API that is not open, tokens and API keys count only for these"}
         all_scopes: {type: boolean, description: "True if it has all that are not `assigned_only`, also later ones. For a client without an application, it then limits nothing"}
+        missing_scopes:
+          type: array
+          description: 'It is active and for these scopes, but its holder cannot get them. With `all_scopes`, they are not in `scopes`'
+          items:
+            type: object
+            required: [scope, reason, detail]
+            properties:
+              scope: {type: string}
+              reason: {type: string, enum: [needs_role, not_registered, not_allowed]}
+              detail: {type: string, description: 'The reason in English, and what to do'}
         requested_scopes: {type: array, items: {type: string}, description: 'It is active, and its developer has asked for these too'}
         role: {type: string, description: "Nobody has approved it. It is active while the application's owner has this role"}
         plan: {type: string, description: "The approver's pick. It counts while the API offers it"}

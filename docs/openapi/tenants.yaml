@@ -403,6 +403,7 @@ components:
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
         default_audience: {type: string, nullable: true, maxLength: 2048, description: 'The aud of access tokens if the request, the client and its application name none. Defaults to the issuer'}
+        narrow_user_scopes: {type: boolean, nullable: true, description: 'Drops scopes for which the user lacks a role, instead of rejecting the login. The default is true'}
         refuse_unknown_scopes: {type: boolean, nullable: true, description: 'Limits tokens, API keys and rules to scopes that are registered, are built in, or match `scope_patterns`. The default is true'}
         max_applications: {type: integer, minimum: 0, nullable: true, description: Maximum number of applications that one user can own. null or 0 means 200}
         max_apis: {type: integer, minimum: 0, nullable: true, description: Maximum number of APIs that one API developer can own. null or 0 means 100}
@@ -482,6 +483,7 @@ components:
         id_token_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         refresh_grace: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         narrow_scopes: {type: boolean}
+        narrow_user_scopes: {type: boolean}
         default_audience: {type: string, maxLength: 2048, description: 'The aud of access tokens if the request, the client and its application name none. Defaults to the issuer'}
         authorization_details_types: {type: array, items: {type: string}}
         refuse_unknown_scopes: {type: boolean}

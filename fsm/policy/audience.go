@@ -155,28 +155,6 @@ func (c *Caller) KeepsAudience(audience, ended string, scopes []string) (keeps b
 	return keeps, lost
 }
 
-// AppendAudiencesOf appends the audiences of the enabled APIs that use a scope, admit the caller, and count that scope for it
-// (RFC 9068 §3). An API that has none adds state.DefaultAudience. An audience may be repeated.
-func (c *Caller) AppendAudiencesOf(audiences []string, scope string) []string {
-	add := func(api *state.AudienceRule) bool {
-		if c.CheckAPI(api.GetApi(), api.Rule()) == nil && c.CountsScope(api.GetApi(), scope) {
-			audiences = append(audiences, api.GetBrings()...)
-		}
-		return true
-	}
-
-	// Thousands of APIs may share a scope, of which only these can admit the caller.
-	for _, holder := range c.Holders {
-		c.v.EachSubscriptionRule(c.tenant, holder, func(s *state.Subscription) {
-			if api := c.v.ScopesOfAPI(c.tenant, s.GetApi()); api.HasScope(scope) {
-				add(api)
-			}
-		})
-	}
-	c.v.EachOpenAPIWithScope(c.tenant, scope, add)
-	return audiences
-}
-
 // CheckBlocks returns an *APIRefusal if an API with the audience has blocked the caller. Any other error is a failed read.
 func (c *Caller) CheckBlocks(audience string) (err error) {
 	c.v.EachAudienceRule(c.tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {

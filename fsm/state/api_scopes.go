@@ -55,11 +55,6 @@ func (v *View) EachAPIWithScope(tenant, scope string, fn func(*AudienceRule) boo
 	v.eachAPIIn(ruleOfScope, tenant, scope, fn)
 }
 
-// EachOpenAPIWithScope is EachAPIWithScope for the APIs that need no subscription.
-func (v *View) EachOpenAPIWithScope(tenant, scope string, fn func(*AudienceRule) bool) {
-	v.eachAPIIn(ruleOfOpenScope, tenant, scope, fn)
-}
-
 func (v *View) eachAPIIn(index, tenant, scope string, fn func(*AudienceRule) bool) {
 	var buf [256]byte
 	treeOf(v).Root().WalkPrefix(appendRuleKey(buf[:0], tenant, index, scope), func(_ []byte, rule any) bool {
@@ -73,6 +68,11 @@ func (v *View) IsScopeOfAPI(tenant, scope string) bool { return v.hasRule(tenant
 // HasSubscriptions reports whether a holder has a subscription to any API, in any state.
 func (v *View) HasSubscriptions(tenant, holder string) bool {
 	return v.hasRule(tenant, ruleOfSubscription, holder)
+}
+
+// MayHaveSubscriptions is false if neither one of our clients, nor an application or an agent above it, can have any.
+func (v *View) MayHaveSubscriptions(c *Client) bool {
+	return c.MayHaveSubscriber() || v.HasSubscriptions(c.GetTenant(), subscription.OfClient(0, c.GetId()))
 }
 
 func (v *View) hasRule(tenant, kind, first string) (found bool) {

@@ -11,9 +11,11 @@ import (
 const (
 	ruleOfAPI          = "api"
 	ruleOfApplication  = "application"
-	ruleOfScopes       = "scopes"     // an API, by its name
-	ruleOfScope        = "scope"      // the same, by each of its scopes
-	ruleOfOpenScope    = "open scope" // the same, if it is open
+	ruleOfScopes       = "scopes"        // an API, by its name
+	ruleOfScope        = "scope"         // the same, by each of its scopes
+	ruleOfOpenScope    = "open scope"    // the same, if it is open
+	ruleOfOpenAudience = "open audience" // the same, and then by its audiences
+	ruleOfNoScope      = "no scope"      // an API that needs none, by its name
 	ruleOfSubscription = "subscription"
 	ruleOfPartner      = "partner" // an application of a partner, by its holder
 )

@@ -285,6 +285,7 @@ func (b *Batch) PutAPI(old, a *API) {
 	b.releaseAPI(old)
 	b.indexAudiences(old, a)
 	b.indexScopes(old, a)
+	b.indexBroughtAudiences(old, a)
 	b.set(storage.Key(tableAPIs, a.GetTenant(), a.GetName()), encode(a), nil)
 	for _, m := range a.GetKeyManagers() {
 		b.UseKeyManager(m.GetId(), UseAPI, a.GetTenant(), a.GetName())
@@ -296,6 +297,7 @@ func (b *Batch) DeleteAPI(a *API) {
 	b.releaseAPI(a)
 	b.indexAudiences(a, nil)
 	b.indexScopes(a, nil)
+	b.indexBroughtAudiences(a, nil)
 	b.delete(storage.Key(tableAPIs, a.GetTenant(), a.GetName()))
 }
 

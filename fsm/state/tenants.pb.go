@@ -288,9 +288,10 @@ type TenantSettings struct {
 	// Scopes.
 	// a scope must be registered, be built in or match a pattern
 	RefuseUnknownScopes bool     `protobuf:"varint,12,opt,name=refuse_unknown_scopes,json=refuseUnknownScopes,proto3" json:"refuse_unknown_scopes,omitempty"`
-	ScopePatterns       []string `protobuf:"bytes,13,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"` // anchored RE2 patterns of scopes that need no registration
-	NarrowScopes        bool     `protobuf:"varint,14,opt,name=narrow_scopes,json=narrowScopes,proto3" json:"narrow_scopes,omitempty"`   // drop scopes that the client may not have, instead of rejecting the request
-	DetailsTypes        []string `protobuf:"bytes,15,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`    // authorization_details types (RFC 9396) that the tenant's resources support
+	ScopePatterns       []string `protobuf:"bytes,13,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"`              // anchored RE2 patterns of scopes that need no registration
+	NarrowScopes        bool     `protobuf:"varint,14,opt,name=narrow_scopes,json=narrowScopes,proto3" json:"narrow_scopes,omitempty"`                // drop scopes that the client may not have, instead of rejecting the request
+	NarrowUserScopes    bool     `protobuf:"varint,300,opt,name=narrow_user_scopes,json=narrowUserScopes,proto3" json:"narrow_user_scopes,omitempty"` // the same, but only those for which the user lacks a role
+	DetailsTypes        []string `protobuf:"bytes,15,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`                 // authorization_details types (RFC 9396) that the tenant's resources support
 	// Rules for all clients.
 	GrantTypes           []string `protobuf:"bytes,16,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`  // allowed grant types; empty: the defaults
 	RequirePar           bool     `protobuf:"varint,17,opt,name=require_par,json=requirePar,proto3" json:"require_par,omitempty"` // for every client (RFC 9126)
@@ -454,6 +455,13 @@ func (x *TenantSettings) GetScopePatterns() []string {
 func (x *TenantSettings) GetNarrowScopes() bool {
 	if x != nil {
 		return x.NarrowScopes
+	}
+	return false
+}
+
+func (x *TenantSettings) GetNarrowUserScopes() bool {
+	if x != nil {
+		return x.NarrowUserScopes
 	}
 	return false
 }
@@ -1311,7 +1319,7 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
 	"former_alg\x18\x02 \x01(\tR\tformerAlg\x12\x1f\n" +
 	"\vclient_algs\x18\x03 \x03(\tR\n" +
-	"clientAlgs\"\x9f\x11\n" +
+	"clientAlgs\"\xce\x11\n" +
 	"\x0eTenantSettings\x12%\n" +
 	"\vsigning_alg\x18\x01 \x01(\tB\x04ȵ\x18\x04R\n" +
 	"signingAlg\x12/\n" +
@@ -1329,7 +1337,8 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\rrefresh_grace\x18\v \x01(\x03B\x04ȵ\x18\x04H\x01R\frefreshGrace\x88\x01\x01\x12<\n" +
 	"\x15refuse_unknown_scopes\x18\f \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\x13refuseUnknownScopes\x12+\n" +
 	"\x0escope_patterns\x18\r \x03(\tB\x04\xe0\xb5\x18\x02R\rscopePatterns\x12#\n" +
-	"\rnarrow_scopes\x18\x0e \x01(\bR\fnarrowScopes\x12#\n" +
+	"\rnarrow_scopes\x18\x0e \x01(\bR\fnarrowScopes\x12-\n" +
+	"\x12narrow_user_scopes\x18\xac\x02 \x01(\bR\x10narrowUserScopes\x12#\n" +
 	"\rdetails_types\x18\x0f \x03(\tR\fdetailsTypes\x12)\n" +
 	"\vgrant_types\x18\x10 \x03(\tB\b\xc0\xb5\x18\x05\xe0\xb5\x18\x02R\n" +
 	"grantTypes\x12%\n" +

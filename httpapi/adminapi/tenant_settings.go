@@ -248,6 +248,13 @@ func checkGrantTypes(types []string) error {
 	return nil
 }
 
+// newTenantSettings returns the defaults at the cluster's feature level.
+func newTenantSettings(v *state.View) *state.TenantSettings {
+	s := state.NewTenantSettings()
+	s.NarrowUserScopes = !keepsFormerDefaults(v)
+	return s
+}
+
 // applySettings applies the fields of a patch to a tenant's settings in alphabetical order, and validates the
 // result.
 func (r *request) applySettings(tenant string, s *state.TenantSettings, patch map[string]json.RawMessage) error {
@@ -263,6 +270,10 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 	known["former_keys_until"] = r.setFormerKeysUntil
 	known["refuse_unknown_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
 		s.RefuseUnknownScopes = on == nil || *on
+		return nil
+	})
+	known["narrow_user_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
+		s.NarrowUserScopes = *cmp.Or(on, &newTenantSettings(r.view).NarrowUserScopes)
 		return nil
 	})
 
@@ -315,6 +326,7 @@ type settingsLine struct {
 	RememberMe           string   `json:"remember_me" store:"RememberMe"`
 	OutageBound          int64    `json:"outage_bound,omitempty" store:"OutageBound"`
 	NarrowScopes         bool     `json:"narrow_scopes" store:"NarrowScopes"`
+	NarrowUserScopes     bool     `json:"narrow_user_scopes" store:"NarrowUserScopes"`
 	RefuseUnknownScopes  bool     `json:"refuse_unknown_scopes" store:"RefuseUnknownScopes"`
 	AllowNeverExpires    bool     `json:"allow_never_expires" store:"AllowNeverExpires"`
 	ScopePatterns        []string `json:"scope_patterns,omitempty" store:"ScopePatterns"`

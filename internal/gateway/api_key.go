@@ -186,7 +186,7 @@ func ExplainAPIKey(reason Reason, scope string) Explanation {
 	}
 	switch {
 	case e.Accepted:
-		e.Detail = "the API key is active, and all checks pass"
+		e.Detail = "the API key is active" + passesUnlessLimited
 	case scope != "":
 		e.Detail = fmt.Sprintf("the operation requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	default:

@@ -67,19 +67,23 @@ func ExplainAccepted(rules *match.Table, tenant, token string, m *match.Manager)
 	switch {
 	case err == nil && t.Claims.Issuer == "":
 		e.Rule = "issuer"
-		e.Detail = fmt.Sprintf("the key manager %s takes the JWTs without iss, and all checks pass", m.Name)
+		e.Detail = fmt.Sprintf("the key manager %s takes the JWTs without iss", m.Name)
 	case err == nil && rules.ByIssuer(tenant, t.Claims.Issuer) != nil:
 		e.Rule = "issuer"
-		e.Detail = fmt.Sprintf("the token's issuer belongs to the key manager %s, and all checks pass", m.Name)
+		e.Detail = fmt.Sprintf("the token's issuer belongs to the key manager %s", m.Name)
 	case m.Own:
 		e.Rule = "introspection"
-		e.Detail = "the token was issued by Keyraft and is active, and all checks pass"
+		e.Detail = "the token was issued by Keyraft and is active"
 	default:
 		e.Rule = "token_handling"
-		e.Detail = fmt.Sprintf("the token matches a token handling rule of the key manager %s, and all checks pass", m.Name)
+		e.Detail = fmt.Sprintf("the token matches a token handling rule of the key manager %s", m.Name)
 	}
+	e.Detail += passesUnlessLimited
 	return e
 }
+
+// passesUnlessLimited ends the detail of an accepted credential. An explanation counts no call, and reads no count.
+const passesUnlessLimited = ", and the rules allow the call (not checked: rate limits, quotas and budgets, for which a gateway answers 429)"
 
 // ExplainAnonymous returns the Explanation for a request that is accepted without a valid token.
 func ExplainAnonymous() Explanation {

@@ -91,13 +91,20 @@ func (r *Refusal) withUnsupportedAlg(err error) *Refusal {
 	return r
 }
 
-// withAudienceOf says how to get a token for the API, which may be nil, and returns r.
-func (r *Refusal) withAudienceOf(api *match.API, ofGateway []string) *Refusal {
+// withAudienceOf says how to get a token for the API, which may be nil, from the key manager m, and returns r.
+func (r *Refusal) withAudienceOf(api *match.API, ofGateway []string, m *match.Manager) *Refusal {
+	audiences := ofGateway
+	if api != nil && len(api.Audience) > 0 {
+		audiences = api.Audience
+	}
+
 	switch {
-	case api != nil && len(api.Audience) > 0:
-		r.Message += "; get one for " + api.Audience[0] + ", by asking for a scope of this API or by naming that audience"
-	case len(ofGateway) > 0:
-		r.Message += "; get one for " + ofGateway[0] + ", by naming that audience"
+	case len(audiences) > 0 && m.Own:
+		r.Message += "; get one for " + audiences[0] + ", by adding audience=" + audiences[0] + " to the token request"
+	case len(audiences) > 0:
+		r.Message += "; get one for " + audiences[0] + ", by asking for a scope of this API or by naming that audience"
+	case m.Own && len(m.Issuers) > 0:
+		r.Message += "; this API has none, so get one for the issuer, by adding audience=" + m.Issuers[0] + " to the token request"
 	default:
 		r.Message += "; this API has none, so get one without naming an audience or a resource"
 	}

@@ -575,7 +575,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
 		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.claims.ClientID, Audience: e.identity.Audience,
 	}) {
-		return newRefusal(WrongAudience).withAudienceOf(u.api, g.cfg.Audience)
+		return newRefusal(WrongAudience).withAudienceOf(u.api, g.cfg.Audience, m)
 	}
 
 	if u.api != nil {

@@ -4894,6 +4894,14 @@ type Subscription struct {
 	// Message Of the last request
 	Message string `json:"message,omitzero"`
 
+	// MissingScopes It is active and for these scopes, but its holder cannot get them. With `all_scopes`, they are not in `scopes`
+	MissingScopes []struct {
+		// Detail The reason in English, and what to do
+		Detail string `json:"detail"`
+		Reason string `json:"reason"`
+		Scope  string `json:"scope"`
+	} `json:"missing_scopes,omitzero"`
+
 	// Plan The approver's pick. It counts while the API offers it
 	Plan string `json:"plan,omitzero"`
 
@@ -5105,9 +5113,10 @@ type Tenant struct {
 	MaxApplicationKeys *int `json:"max_application_keys,omitzero"`
 
 	// MaxApplications Omitted if the default of 200 applies
-	MaxApplications *int  `json:"max_applications,omitzero"`
-	NarrowScopes    *bool `json:"narrow_scopes,omitzero"`
-	OperatesCluster *bool `json:"operates_cluster,omitzero"`
+	MaxApplications  *int  `json:"max_applications,omitzero"`
+	NarrowScopes     *bool `json:"narrow_scopes,omitzero"`
+	NarrowUserScopes *bool `json:"narrow_user_scopes,omitzero"`
+	OperatesCluster  *bool `json:"operates_cluster,omitzero"`
 
 	// OutageBound In seconds. Omitted if outage mode is off
 	OutageBound *int64 `json:"outage_bound,omitzero"`
@@ -5266,6 +5275,9 @@ type TenantChange struct {
 
 	// NarrowScopes Drops scopes that the client or user cannot have, instead of rejecting the request
 	NarrowScopes *bool `json:"narrow_scopes,omitzero"`
+
+	// NarrowUserScopes Drops scopes for which the user lacks a role, instead of rejecting the login. The default is true
+	NarrowUserScopes *bool `json:"narrow_user_scopes,omitzero"`
 
 	// OperatesCluster Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
@@ -5437,6 +5449,9 @@ type TenantCreation struct {
 	// NarrowScopes Drops scopes that the client or user cannot have, instead of rejecting the request
 	NarrowScopes *bool `json:"narrow_scopes,omitzero"`
 
+	// NarrowUserScopes Drops scopes for which the user lacks a role, instead of rejecting the login. The default is true
+	NarrowUserScopes *bool `json:"narrow_user_scopes,omitzero"`
+
 	// OperatesCluster Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
 
@@ -5592,6 +5607,9 @@ type TenantSettings struct {
 	// NarrowScopes Drops scopes that the client or user cannot have, instead of rejecting the request
 	NarrowScopes *bool `json:"narrow_scopes,omitzero"`
 
+	// NarrowUserScopes Drops scopes for which the user lacks a role, instead of rejecting the login. The default is true
+	NarrowUserScopes *bool `json:"narrow_user_scopes,omitzero"`
+
 	// OperatesCluster Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it
 	OperatesCluster *bool `json:"operates_cluster,omitzero"`
 
@@ -5725,9 +5743,10 @@ type TenantSettingsNow struct {
 	MaxApplicationKeys *int `json:"max_application_keys,omitzero"`
 
 	// MaxApplications Omitted if the default of 200 applies
-	MaxApplications *int  `json:"max_applications,omitzero"`
-	NarrowScopes    *bool `json:"narrow_scopes,omitzero"`
-	OperatesCluster *bool `json:"operates_cluster,omitzero"`
+	MaxApplications  *int  `json:"max_applications,omitzero"`
+	NarrowScopes     *bool `json:"narrow_scopes,omitzero"`
+	NarrowUserScopes *bool `json:"narrow_user_scopes,omitzero"`
+	OperatesCluster  *bool `json:"operates_cluster,omitzero"`
 
 	// OutageBound In seconds. Omitted if outage mode is off
 	OutageBound *int64 `json:"outage_bound,omitzero"`

@@ -27,7 +27,7 @@ func TestASubscriptionGivesAClientItsScopes(t *testing.T) {
 	b := newGatewayFixture(t)
 	b.create("roles", object{"name": "boss"})
 	b.create("scopes", object{"name": "erase", "assigned_only": true})
-	b.create("scopes", object{"name": "audit", "roles": []string{"boss"}})
+	b.create("scopes", object{"name": "audit", "api": "ledger", "roles": []string{"boss"}})
 	b.createAPIWithScopes(object{"name": "ledger", "audience": ledger}, "read", "write", "erase", "audit")
 	job := b.createMachine("job", object{"scope": "profile"})
 	listScopes := func() string {
@@ -53,6 +53,7 @@ func TestASubscriptionGivesAClientItsScopes(t *testing.T) {
 func TestAClientThatIsRegisteredForSomeScopesOfAnAPIKeepsToThose(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
+	s.create("scopes", object{"name": "write", "api": "ledger"})
 	s.createAPIWithScopes(object{"name": "ledger", "audience": ledger}, "read", "write")
 	reader := s.createMachine("reader", object{"scope": "read"})
 
@@ -80,6 +81,9 @@ func TestAClientsTokenEndsWithTheAssignedScopeOfItsSubscription(t *testing.T) {
 func TestWhichAudiencesANamedScopeBrings(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
+	for scope, api := range map[string]string{"orders": "orders", "news": "news", "wiki": "wiki", "pay": "payroll"} {
+		s.create("scopes", object{"name": scope, "api": api})
+	}
 	s.createAPIWithScopes(object{"name": "orders", "audience": "urn:orders"}, "orders", "read", "write")
 	s.createAPIWithScopes(object{"name": "stock", "audience": "urn:stock"}, "read", "write")
 	s.createAPIWithScopes(object{"name": "news", "audience": "urn:news", "subscription": "open"}, "news")
@@ -93,13 +97,13 @@ func TestWhichAudiencesANamedScopeBrings(t *testing.T) {
 	s.subscribe("stock", object{"client_id": "job", "scopes": []string{"read"}})
 
 	for scope, want := range map[string]string{
-		"":            "kafka",
+		"":            `["kafka","` + s.issuer + `","urn:news","urn:orders"]`,
 		"orders":      "urn:orders",
-		"read":        `["urn:stock","urn:orders"]`,
-		"read write":  "urn:orders",
+		"read":        `["kafka","urn:stock","urn:orders"]`,
+		"read write":  `["kafka","urn:orders"]`,
 		"orders news": `["urn:orders","urn:news"]`,
-		"orders wiki": `["kafka","urn:orders"]`,
-		"wiki":        "kafka",
+		"orders wiki": `["kafka","` + s.issuer + `","urn:orders"]`,
+		"wiki":        `["kafka","` + s.issuer + `"]`,
 		"pay":         "kafka",
 	} {
 		job.expectAudience(want, "scope", scope)
@@ -156,17 +160,11 @@ func TestAWebAppNeedsToKnowOnlyItsScopes(t *testing.T) {
 
 	params, _ := b.authorizeAlice("client_id", "spa", "scope", "openid profile ledger")
 	first := b.redeemAs(200, "spa", params)
-	for _, answer := range []object{first, refresh(first)} {
-		assert.Equal(t, ledger, audienceOf(t, answer))
-		b.awaitReason("", gateway.Request{Token: text(answer, "access_token"), API: "ledger", URL: "/ledger"})
-		b.As("Bearer "+text(answer, "access_token")).Expect(200, "GET", "/oauth2/userinfo", nil)
-	}
-
 	params, _ = b.authorizeAlice("client_id", "spa", "scope", "")
 	unnamed := b.redeemAs(200, "spa", params)
-	for _, answer := range []object{unnamed, refresh(unnamed)} {
-		assert.Equal(t, b.BaseURL, audienceOf(t, answer), "a request that names no scope gets the default: %s", apitest.ToJSON(answer))
+	for _, answer := range []object{first, refresh(first), unnamed, refresh(unnamed)} {
+		assert.Equal(t, apitest.ToJSON([]string{b.issuer, ledger}), audienceOf(t, answer))
+		b.awaitReason("", gateway.Request{Token: text(answer, "access_token"), API: "ledger", URL: "/ledger"})
 	}
-	_, err := b.g.Validate(t.Context(), gateway.Request{Token: text(unnamed, "access_token"), API: "ledger", URL: "/ledger"})
-	assert.ErrorContains(t, err, "get one for "+ledger)
+	b.As("Bearer "+text(first, "access_token")).Expect(200, "GET", "/oauth2/userinfo", nil)
 }

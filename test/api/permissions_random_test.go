@@ -252,6 +252,10 @@ func (w *powerEnv) runStep(s *powerStep) {
 		form := url.Values{
 			"grant_type": {"urn:ietf:params:oauth:grant-type:jwt-bearer"}, "assertion": {w.signAssertion(user)}, "scope": {strings.Join(scopes, " ")},
 		}
+		if scope == "pay" && !w.getsToken(tenant, client, user, scope) { // she gets a token without the scope for which she lacks a role
+			scope = "read"
+			scopes = scopes[:1]
+		}
 		w.checkTokenRequest(tenant, client, form.Encode(), w.getsToken(tenant, client, user, scope), &powerToken{user: user, scopes: scopes})
 	case "exchange":
 		if client == sharedClient {

@@ -1,9 +1,11 @@
-// Every example beside a key or a client runs as it is copied, and prints a token.
+// Every example beside a key or a client runs as it is copied, and prints a token that passes at a gateway.
 
 import assert from 'node:assert/strict'
+import { generateKeyPairSync } from 'node:crypto'
 import { after, before, test } from 'node:test'
 import { address, admin, newClient, newUser, redirect, settings, signIn, registerScopes } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { becomes, runGateway } from './gateway.mjs'
 import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
 const device = 'urn:ietf:params:oauth:grant-type:device_code'
@@ -15,8 +17,28 @@ before(async () => {
   await launch()
   user = await newUser()
   await settings({ grant_types: ['client_credentials', 'authorization_code', 'refresh_token', 'password', device, exchange] })
+  await registerScopes('read')
+  for (const api of [
+    { name: 'orders', audience: ['https://orders.example'], operations: [{ path: '/*', scopes: ['read'] }] },
+    { name: 'stock', audience: ['https://stock.example'] },
+    { name: 'wiki' },
+  ]) await admin('POST', '/apis', api)
 })
 after(quit)
+
+const apis = ['orders', 'stock', 'wiki']
+const subscribe = (who) => Promise.all(apis.map((api) => admin('POST', '/subscriptions', { api, state: 'active', ...who })))
+
+// startChecker starts a gateway, and returns a function that waits until it accepts a token at each of the named APIs.
+async function startChecker(t) {
+  const { credential } = await admin('POST', '/gateways', { name: `edge-${crypto.randomUUID().slice(0, 8)}` })
+  const { listen } = await runGateway(t, credential)
+  const ask = async (token, api) => {
+    const answer = await fetch(`http://${listen}/validate`, { headers: { authorization: `Bearer ${token}`, 'X-Keyraft-Api': api, 'X-Forwarded-Method': 'GET', 'X-Forwarded-Uri': '/1' } })
+    return `${api} ${answer.headers.get('X-Keyraft-Reason') ?? answer.status}`
+  }
+  return (token, names) => Promise.all(names.map((api) => becomes(() => ask(token, api), `${api} 204`)))
+}
 
 const post = async (path, body, headers) => {
   const answer = await fetch(address + path, { method: 'POST', headers, body })
@@ -52,8 +74,8 @@ async function copyAll(window, only) {
   return examples
 }
 
-// runAll runs examples as their hints say. It sets only the variables that the hints name.
-const runAll = (t, examples, values) => Promise.all(examples.map(({ grant, tool, code, variables, run }) => t.test(`${grant} ${tool}`, async (t) => {
+// runAll runs examples as their hints say. It sets only the variables that the hints name. check gets each token and its grant.
+const runAll = (t, examples, values, check) => Promise.all(examples.map(({ grant, tool, code, variables, run }) => t.test(`${grant} ${tool}`, async (t) => {
   if (tool === 'k6' && process.env.KEYRAFT_REQUIRE !== 'all' && !(await paste(t, 'command -v k6').output)) return t.skip('no k6: run make bin/k6')
   const env = {}
   for (const name of variables) env[name] = await values[name]()
@@ -64,8 +86,9 @@ const runAll = (t, examples, values) => Promise.all(examples.map(({ grant, tool,
     await signIn(`${address}/oauth2/device?user_code=${userCode}`, user)
     program.type('')
   }
-  const { scope } = tokensIn(await program.output)
+  const { scope, access_token: token } = tokensIn(await program.output)
   if (grant === 'client_credentials' && tool !== 'k6') assert.deepEqual(scope.split(' ').sort(), [hostile, 'read'])
+  await check(token, grant)
 })))
 
 test('a key has its issuer, its endpoints, and examples for each of its grants', { concurrency: 4 }, async (t) => {
@@ -74,6 +97,8 @@ test('a key has its issuer, its endpoints, and examples for each of its grants',
   const key = await devportal(`/${id}/keys`, {
     key_type: 'PRODUCTION', grant_types: ['client_credentials', 'authorization_code', 'refresh_token', 'password', device, exchange], redirect_uris: [redirect], scopes: ['openid', 'read', hostile],
   })
+  await subscribe({ application: id })
+  const passes = await startChecker(t)
   const window = await open(t, `/applications/${id}/${key.id}?tab=examples`)
   const addresses = window.locator('section', { has: window.getByRole('heading', { name: 'Issuer and endpoints' }) })
   await addresses.waitFor()
@@ -88,11 +113,36 @@ test('a key has its issuer, its endpoints, and examples for each of its grants',
   await runAll(t, examples.sort((a, b) => (b.grant === 'device_code') - (a.grant === 'device_code')), { // a device waits five seconds
     CLIENT_SECRET: () => key.consumer_secret, LOGIN_NAME: () => user.username, LOGIN_PASSWORD: () => user.password,
     REFRESH_TOKEN: async () => (await login()).refresh_token, SUBJECT_TOKEN: async () => (await login()).access_token,
-  })
+  }, (token, grant) => passes(token, grant === 'client_credentials' ? apis : ['orders', 'wiki'])) // a login names its scopes
+})
+
+test('the command beside a new secret, and those in the help of the command line, get a token that passes', async (t) => {
+  const passes = await startChecker(t)
+  await admin('POST', '/apis', { name: 'news', subscription: 'open', audience: ['https://news.example'] })
+  const { id } = await devportal('', { name: `Reader ${Date.now()}`, default_audience: 'https://orders.example' })
+  await subscribe({ application: id })
+  const window = await open(t, `/applications/${id}?api=news&type=PRODUCTION`)
+  await window.getByRole('dialog').getByRole('button', { name: 'Get a key', exact: true }).click()
+  const first = await copy(window.getByRole('button', { name: 'Copy: Get a token now' }))
+  await passes(tokensIn(await paste(t, first).output).access_token, [...apis, 'news'])
+
+  const env = { KEYRAFT_ADDR: address }
+  const [bySecret, byKey, ...others] = (await paste(t, 'keyraft token issue --help').output).match(/^ .*keyraft token issue --client-id.*$/gm)
+  assert.deepEqual(others, [])
+  const client = await admin('POST', '/clients', { client_id: 'orders' })
+  await subscribe({ client_id: 'orders' })
+  const printed = await paste(t, `${bySecret}\necho "token $TOKEN"`, { env, files: { 'orders.secret': client.client_secret } }).output
+  await passes(/^token (.+)$/m.exec(printed)[1], ['orders'])
+
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  await admin('PATCH', '/clients/orders', { token_endpoint_auth_method: 'private_key_jwt', jwks: { keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'k1' }] } })
+  const files = { 'orders.pem': privateKey.export({ type: 'pkcs8', format: 'pem' }) }
+  await passes(tokensIn(await paste(t, byKey, { env, files }).output).access_token, apis)
 })
 
 test('examples authenticate as the client is registered', { concurrency: 4 }, async (t) => {
   const service = { grant_types: ['client_credentials'], redirect_uris: undefined, response_types: undefined, scope: 'read' }
+  const passes = await startChecker(t)
   const window = await open(t, '/clients')
   await window.getByRole('button', { name: 'New client' }).click()
   await window.getByRole('button', { name: 'Create' }).click()
@@ -106,10 +156,11 @@ test('examples authenticate as the client is registered', { concurrency: 4 }, as
     [{ grant_types: ['authorization_code'], scope: 'openid', token_endpoint_auth_method: 'none' }],
   ]) {
     const client = await newClient({ ...members, client_name: members.token_endpoint_auth_method })
+    await subscribe({ client_id: client.client_id })
     await window.goto(`${address}/portal/clients/${client.client_id}?tab=examples`)
     await heading(window, client.client_name)
     const examples = (await copyAll(window, only)).map((e) => ({ ...e, grant: client.client_secret ? client.client_name : 'authorization_code' }))
     assert.equal(examples.length, only?.length ?? 3)
-    await runAll(t, examples, { CLIENT_SECRET: () => client.client_secret })
+    await runAll(t, examples, { CLIENT_SECRET: () => client.client_secret }, (token) => passes(token, client.client_secret ? apis : ['wiki']))
   }
 })

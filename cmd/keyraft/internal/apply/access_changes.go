@@ -20,6 +20,7 @@ var lossReasons = map[string]string{
 	"no_sandbox":           "the API has no sandbox; give it one with 'sandbox: true' or --sandbox",
 	"not_subscribed":       "it has no subscription that covers its keys",
 	"subscription_blocked": "it is blocked",
+	"audience_needed":      "its token requests must now name the audience ",
 	"audience_changed":     "its tokens must now have the audience ",
 	"audience_restricted":  "it now needs a subscription to get tokens for ",
 	"scope_needed":         "its tokens need another scope for ",

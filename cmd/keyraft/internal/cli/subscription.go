@@ -347,12 +347,17 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 
 			var items []json.RawMessage
 			for _, s := range found {
-				items = append(items, s.raw)
+				item, err := s.formatRow(api.out.json)
+				if err != nil {
+					return err
+				}
+				items = append(items, item)
 			}
 			columns := []column{
 				{"API", "api", nil}, {"APPLICATION", "application_name", nil}, {"APPLICATION ID", "application", nil},
 				{"CLIENT ID", "client_id", nil}, {"KEY MANAGER", "key_manager", nil}, {"STATE", "state", nil}, {"KEY TYPE", "key_type", nil},
 				{"PRODUCTION REQUESTED", "production_requested", nil}, {"SCOPES", "scopes", nil}, {"SCOPES REQUESTED", "requested_scopes", nil},
+				{"SCOPES MISSING", "missing_scopes", nil},
 				{"REQUESTER", "requester", func(raw json.RawMessage) string { return oneLine(cmp.Or(formatRequester(raw), "-")) }},
 				{"PLAN", "effective_plan", formatPlanName}, {"MESSAGE", "message", nil}, {"REASON", "reason", nil},
 			}
@@ -375,14 +380,36 @@ type visibleSubscription struct {
 	KeyType             string `json:"key_type"`
 	ProductionRequested bool   `json:"production_requested"`
 	Scopes              []string
-	RequestedScopes     []string `json:"requested_scopes"`
-	RequestChanged      bool     `json:"request_changed"`
+	RequestedScopes     []string                         `json:"requested_scopes"`
+	MissingScopes       []struct{ Scope, Reason string } `json:"missing_scopes"`
+	RequestChanged      bool                             `json:"request_changed"`
 	Generation          uint64
 	Requester           json.RawMessage
 	Message             string
 
 	collection string // decisionsPath or requestsPath
 	raw        json.RawMessage
+}
+
+// formatRow returns the subscription for a list. In a table, it has the scopes that its holder can get, and the others with a reason.
+func (s *visibleSubscription) formatRow(isJSON bool) (json.RawMessage, error) {
+	if isJSON || len(s.MissingScopes) == 0 {
+		return s.raw, nil
+	}
+	var row map[string]any
+	if err := convertJSON(s.raw, &row); err != nil {
+		return nil, err
+	}
+
+	scopes := slices.Clone(s.Scopes)
+	var missing []string
+	for _, m := range s.MissingScopes {
+		scopes = slices.DeleteFunc(scopes, func(name string) bool { return name == m.Scope })
+		missing = append(missing, m.Scope+" ("+strings.ReplaceAll(m.Reason, "_", " ")+")")
+	}
+	row["scopes"] = scopes
+	row["missing_scopes"] = missing
+	return json.Marshal(row)
 }
 
 func (s *visibleSubscription) isWaiting() bool {

@@ -86,10 +86,13 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
 
   // An API without an audience takes tokens for the issuer, and the application's default would take its place.
   const audience = api.audience?.[0] ?? (found?.defaultAudience && found.server.issuer)
-  const parameters = found?.key.key_manager === builtIn && audience ? { audience } : found?.server.parameters
+  const named = found?.key.key_manager === builtIn && audience ? { audience } : undefined
   const examples =
     found && !o.public
-      ? examplesFor({ ...found.server, parameters }, { ...forExamples(found.key, found.manager), scopes: metSet(o, has) ?? setsOf(o)[0] })
+      ? examplesFor(
+          { ...found.server, parameters: named ?? found.server.parameters, loginParameters: named },
+          { ...forExamples(found.key, found.manager), isPlain: false, scopes: metSet(o, has) ?? setsOf(o)[0] },
+        )
       : []
   const token = examples.find((e) => !o.users_only || e.grant !== 'client_credentials') ?? examples.at(0)
   const isAPIKey = credential === 'api key'

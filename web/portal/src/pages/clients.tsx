@@ -303,6 +303,7 @@ const forExamples = (c: Client) => ({
   eitherWay: Boolean(c.client_secret_post_allowed),
   grants: c.grant_types ?? [],
   scopes: words(c.scope ?? ''),
+  isPlain: !c.default_scopes?.length,
   redirect: c.require_pushed_authorization_requests || c.require_signed_request_object ? undefined : c.redirect_uris?.[0],
 })
 

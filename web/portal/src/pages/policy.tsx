@@ -25,7 +25,7 @@ const demands = [
   'require_signed_request_object',
   'dpop_bound_access_tokens',
 ] as const
-const scopes = ['narrow_scopes', 'refuse_unknown_scopes'] as const
+const scopes = ['narrow_user_scopes', 'narrow_scopes', 'refuse_unknown_scopes'] as const
 const others = ['wso2_compatibility', 'session_management', 'id_jag', 'wso2_gateways'] as const
 
 const lists = ['tenants'] as const

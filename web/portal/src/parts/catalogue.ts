@@ -36,20 +36,27 @@ export const entryPage = (name: string) => `/catalogue?${new URLSearchParams({ a
 export const keyPage = (application: string, api: string, type: 'PRODUCTION' | 'SANDBOX', isAPIKey = false) =>
   `/applications/${encodeURIComponent(application)}?${new URLSearchParams({ api, type })}${isAPIKey ? '&api-key' : ''}`
 
-/** adoptAudience makes an API's audience the default of an application, unless that would change tokens which are in use. */
+/**
+ * adoptAudience lets the plain token of an application's next key reach an API. It makes the API's audience the default, unless that
+ * would change tokens which are in use. An open API then needs a scope or a subscription to bring its audience.
+ */
 export const adoptAudience = async (id: string, api: Entry) => {
-  if (!api.audience?.length) return
   const path = { id }
   const [now, keys] = await Promise.all([
     call('get', '/devportal/v1/applications/{id}', { path }),
     call('get', '/devportal/v1/applications/{id}/keys', { path }),
   ])
-  if (now.default_audience || keys.items.some((k) => k.key_manager === builtIn)) return
-  await call('patch', '/devportal/v1/applications/{id}', {
-    path,
-    match: `"${now.generation}"`,
-    body: { default_audience: api.audience[0] },
-  })
+  if (api.audience?.length && !now.default_audience && !keys.items.some((k) => k.key_manager === builtIn)) {
+    await call('patch', '/devportal/v1/applications/{id}', {
+      path,
+      match: `"${now.generation}"`,
+      body: { default_audience: api.audience[0] },
+    })
+    return
+  }
+  const takesDefault = api.audience?.length ? api.audience.includes(now.default_audience ?? '') : !now.default_audience
+  if (api.subscription === 'open' && !takesDefault && !scopesForKey(api).length)
+    await call('post', '/devportal/v1/subscriptions', { body: { application: id, api: api.name } })
 }
 
 /** alternativesOf returns the ways to satisfy an operation, such as "read + write" and "admin". */

@@ -45,6 +45,7 @@ export const forExamples = (k: ApplicationKey, m?: Manager): Client => {
     eitherWay: m?.type === builtIn,
     grants: k.grant_types,
     scopes: [...k.scopes, ...(k.subscribed_scopes ?? [])],
+    isPlain: m?.type === builtIn,
     redirect: k.redirect_uris[0],
   }
 }

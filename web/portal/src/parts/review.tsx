@@ -11,7 +11,7 @@ import { Dialog, Failure, Loading, useAct } from './parts'
 import { PlanSelect } from './plans'
 import { Facts } from './record'
 import { ScopeFields, scopesBody, scopesOfAPI } from './scope-choice'
-import { subscriptionLists, type Subscription } from './subscriptions'
+import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
 type Schemas = components['schemas']
 export type Report = (receipt?: Schemas['Revocation']) => void
@@ -124,7 +124,7 @@ const Decide = ({ of: s, api, report, onClose }: Props & { api: Schemas['API'] }
     key_type: s.production_requested ? 'PRODUCTION' : (s.key_type ?? 'PRODUCTION'),
     plan: api.plans?.find((name) => name === s.plan) ?? '',
     which: s.all_scopes && !s.requested_scopes ? 'all' : 'some',
-    scopes: [...s.scopes, ...(s.requested_scopes ?? [])],
+    scopes: [...scopesInTerms(s), ...(s.requested_scopes ?? [])],
     reason: '',
   }
   const form = useForm(asked)

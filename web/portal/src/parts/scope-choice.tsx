@@ -4,7 +4,7 @@ import { useText } from '../text/text'
 import { isSubscribable } from './catalogue'
 import { useForm } from './form'
 import { Dialog, Submit, useAct } from './parts'
-import { subscriptionLists, type Subscription } from './subscriptions'
+import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
 type API = components['schemas']['API']
 type Decision = components['schemas']['SubscriptionDecision']
@@ -62,7 +62,7 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
           <Button
             size="xs"
             variant="default"
-            onClick={() => choose(reading.filter((name) => s.scopes.includes(name) || s.requested_scopes?.includes(name)))}
+            onClick={() => choose(reading.filter((name) => scopesInTerms(s).includes(name) || s.requested_scopes?.includes(name)))}
           >
             {t('subs.read_only')}
           </Button>
@@ -78,7 +78,7 @@ type Props = { of: Subscription; api: API; title: string; decide: (body: Decisio
 /** ChooseScopes changes the scopes of an active subscription. */
 export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
   const t = useText()
-  const form = useForm({ which: s.all_scopes ? 'all' : 'some', scopes: s.scopes })
+  const form = useForm({ which: s.all_scopes ? 'all' : 'some', scopes: scopesInTerms(s) })
   const save = useAct(() => decide(scopesBody(form.values)), subscriptionLists, onClose)
   return (
     <Dialog opened title={title} onClose={onClose}>

@@ -12,6 +12,8 @@ export type Server = {
   userinfo?: string
   revoke?: string
   parameters?: Record<string, string>
+  /** those for the request that begins a login */
+  loginParameters?: Record<string, string>
 }
 
 /** Client holds what the snippets need to know about an OAuth client. */
@@ -23,6 +25,8 @@ export type Client = {
   eitherWay: boolean
   grants: string[]
   scopes: string[]
+  /** true if a token for the client itself gets these scopes, and the audiences of all its APIs, without naming any */
+  isPlain?: boolean
   redirect?: string
 }
 
@@ -243,7 +247,7 @@ const byCode = (to: Target): Snippet[] => {
     scope,
   } = to
   if (!authorize || !c.redirect) return []
-  const asked = { redirect_uri: c.redirect, ...scopeField(scope) }
+  const asked = { redirect_uri: c.redirect, ...scopeField(scope), ...to.server.loginParameters }
   const start = `${authorize}${authorize.includes('?') ? '&' : '?'}${new URLSearchParams({ response_type: 'code', client_id: c.id, ...asked, code_challenge_method: 'S256' })}`
   const form = { grant_type: grantTypes.authorization_code, redirect_uri: c.redirect }
   const shell = lines(
@@ -300,9 +304,10 @@ const byDevice = (to: Target): Snippet[] => {
     scope,
   } = to
   if (!device) return []
+  const asked = { ...scopeField(scope), ...to.server.loginParameters }
   const shell = lines(
     '{',
-    `  started=$(${curl(device, c, { client_id: c.id, ...scopeField(scope) }, [], '    ')})`,
+    `  started=$(${curl(device, c, { client_id: c.id, ...asked }, [], '    ')})`,
     `  printf '%s\\n' "$started"`,
     `  echo 'Open verification_uri, enter user_code and allow the access. Then press Enter here.'`,
     '  read -r line',
@@ -311,7 +316,7 @@ const byDevice = (to: Target): Snippet[] => {
     '}',
   )
   const library = lines(
-    `const started = await client.initiateDeviceAuthorization(config, ${scope ? `{ scope: ${text(scope)} }` : '{}'})`,
+    `const started = await client.initiateDeviceAuthorization(config, ${Object.keys(asked).length ? `{\n${jsFields(asked, '  ')}\n}` : '{}'})`,
     'console.log(`Open ${started.verification_uri} and enter the code ${started.user_code}`)',
     'const tokens = await client.pollDeviceAuthorizationGrant(config, started)',
   )
@@ -333,7 +338,7 @@ export const examplesFor = (server: Server, client: Client): Example[] => {
   return (Object.keys(grantTypes) as Grant[])
     .filter((grant) => client.grants.includes(grantTypes[grant]))
     .map((grant) => {
-      const scope = client.scopes.filter((s) => grant !== 'client_credentials' || !userScopes.includes(s)).join(' ')
+      const scope = client.scopes.filter((s) => grant !== 'client_credentials' || (!client.isPlain && !userScopes.includes(s))).join(' ')
       const to = { server: { ...server, token }, client, scope }
       const own = parametersOf(scope)[grant]
       const parameters: Form | undefined = own && { ...own, ...server.parameters }

@@ -20,6 +20,12 @@ export const subscriptionLists = ['subscriptions', 'applications'] as const
 const mostScopes = 6 // in a row
 const listOf = (scopes: string[]) => scopes.slice(0, mostScopes).join(', ') + (scopes.length > mostScopes ? ' …' : '')
 
+/** usableScopes returns the scopes of a subscription that its holder can get. */
+export const usableScopes = (s: Subscription) => s.scopes.filter((name) => !s.missing_scopes?.some((m) => m.scope === name))
+
+/** scopesInTerms returns all scopes that a subscription is for, from which a change of it starts. */
+export const scopesInTerms = (s: Subscription) => [...new Set([...s.scopes, ...(s.missing_scopes ?? []).map((m) => m.scope)])]
+
 export const stateColours = { requested: 'yellow', declined: 'gray', active: 'green', blocked: 'red' }
 
 export const isWaiting = (s: Subscription) =>
@@ -46,7 +52,12 @@ export const useStateColumns = (): Column<Subscription>[] => {
       head: t('apis.scopes'),
       cell: (s) => (
         <>
-          {listOf(s.scopes) || '–'}
+          {listOf(usableScopes(s)) || '–'}
+          {[...new Set(s.missing_scopes?.map((m) => m.reason))].map((reason) => (
+            <Text key={reason} size="xs" c="dimmed">
+              {t(`subs.missing.${reason}`, { names: listOf(s.missing_scopes!.filter((m) => m.reason === reason).map((m) => m.scope)) })}
+            </Text>
+          ))}
           {s.requested_scopes && (
             <Text size="xs" c="dimmed">
               {t('subs.scopes_requested', { names: s.requested_scopes.join(', ') })}

@@ -37,7 +37,7 @@ export const firstSteps = {
   'catalogue.get_key': 'Schlüssel für diese API holen',
   'catalogue.audience': 'Empfänger (aud)',
   'catalogue.audience_help':
-    'Tokens müssen diesen Empfänger haben. Senden Sie ihn als Parameter audience, oder setzen Sie ihn als Standard-Empfänger Ihrer Anwendung.',
+    'Tokens müssen diesen Empfänger haben. Abonnenten erhalten ihn, wenn sie nichts oder einen Scope der API anfordern. Senden Sie ihn sonst als Parameter audience.',
   'catalogue.no_scopes': 'Diese API verlangt keine Scopes.',
   'catalogue.access': 'Zugriff',
   'catalogue.available': 'für Sie verfügbar',

@@ -51,6 +51,9 @@ export const subscriptions = {
   'subs.read_only': 'Nur lesen',
   'subs.scope_requested': 'beantragt',
   'subs.scopes_requested': 'außerdem beantragt: {names}',
+  'subs.missing.needs_role': 'nicht {names}: braucht eine Rolle, die dem Client oder dem Besitzer der Anwendung fehlt',
+  'subs.missing.not_registered': 'nicht {names}: der Client bleibt bei den Scopes, für die er registriert ist',
+  'subs.missing.not_allowed': 'nicht {names}: das darf der Client nicht haben',
   'subs.scopes_at_once': 'Gateways folgen sofort, auch bei Tokens und API-Schlüsseln, die schon in Gebrauch sind.',
   'subs.open_limits_nothing':
     'Die API ist offen, daher kann ein Entwickler weiterhin jeden Scope nennen, der nicht zugewiesen werden muss.',
@@ -151,6 +154,7 @@ export const subscriptions = {
   'changes.tenant_changed': 'kann betroffen sein, da sich eine Einstellung des Mandanten ändert: {setting}',
   'changes.not_subscribed': 'kein Abonnement deckt die Schlüssel ab',
   'changes.subscription_blocked': 'gesperrt',
+  'changes.audience_needed': 'die Token-Anfragen müssen jetzt die Audience {audience} nennen',
   'changes.audience_changed': 'die Tokens brauchen jetzt die Audience {audience}',
   'changes.audience_restricted': 'Tokens für {audience} gibt es nur noch mit einem Abonnement',
   'changes.scope_needed': 'die Tokens brauchen für {operation} einen anderen Scope',

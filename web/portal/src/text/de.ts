@@ -653,6 +653,8 @@ export const de: Record<string, string> = {
   'policy.scopes': 'Scopes',
   'policy.narrow_scopes': 'Nicht erlaubte Scopes weglassen',
   'policy.narrow_scopes_help': 'Wer mehr Scopes will, als Client oder Benutzer haben dürfen, bekommt die erlaubten.',
+  'policy.narrow_user_scopes': 'Scopes weglassen, für die dem Benutzer eine Rolle fehlt',
+  'policy.narrow_user_scopes_help': 'Die Anmeldung gelingt mit den übrigen Scopes. Ohne dies schlägt sie fehl.',
   'policy.refuse_unknown_scopes': 'Nicht registrierte Scopes ablehnen',
   'policy.refuse_unknown_scopes_help':
     'Tokens und API-Schlüssel haben nur Scopes, die registriert oder üblich sind oder zu einem Muster passen. Sonst steht ein vertippter Scope allen offen.',

@@ -37,7 +37,7 @@ export const firstSteps = {
   'catalogue.get_key': 'Get a key for this API',
   'catalogue.audience': 'Audience (aud)',
   'catalogue.audience_help':
-    'Tokens must have this audience. Send it as the parameter audience, or set it as your application’s default audience.',
+    'Tokens must have this audience. A subscriber gets it by asking for nothing, or for one of the API’s scopes. Otherwise send it as the parameter audience.',
   'catalogue.no_scopes': 'This API requires no scopes.',
   'catalogue.access': 'Access',
   'catalogue.available': 'available to you',

@@ -647,6 +647,8 @@ export const en = {
   'policy.scopes': 'Scopes',
   'policy.narrow_scopes': 'Drop scopes that are not allowed',
   'policy.narrow_scopes_help': 'A request for too many scopes gets the allowed ones, instead of an error.',
+  'policy.narrow_user_scopes': 'Drop scopes for which the user lacks a role',
+  'policy.narrow_user_scopes_help': 'The user signs in with the other scopes. Without this, the login fails.',
   'policy.refuse_unknown_scopes': 'Refuse scopes that are not registered',
   'policy.refuse_unknown_scopes_help':
     'Tokens and API keys get only scopes that are registered, are standard, or match a pattern. Without this, a mistyped scope is open to everybody.',
