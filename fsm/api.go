@@ -69,6 +69,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	s.noteLeftPlace(old, next)
 	s.adoptScopes(old, next)
 	s.closeToKeys(old, next)
+	s.followSuccession(old, next)
 
 	change := &state.APIChange{Tenant: next.GetTenant(), Api: next.GetName(), Old: old}
 	if newVersion {

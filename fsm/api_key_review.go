@@ -153,10 +153,11 @@ func (s step) updateAPIKey(k *state.APIKey) {
 	next := cloneOf(k)
 	s.applyRules(next)
 	keepsScopes := slices.Equal(next.GetScopes(), k.GetScopes()) && slices.Equal(next.GetWithheld(), k.GetWithheld())
-	if keepsScopes && next.GetSuspended() == k.GetSuspended() {
+	if keepsScopes && next.GetSuspended() == k.GetSuspended() && slices.Equal(next.GetSuccessors(), k.GetSuccessors()) {
 		return
 	}
-	if next.GetSuspended() && !k.GetSuspended() || len(without(k.GrantedScopes(), next.GrantedScopes())) > 0 {
+	losesAPI := len(without(k.GetSuccessors(), next.GetSuccessors())) > 0
+	if next.GetSuspended() && !k.GetSuspended() || losesAPI || len(without(k.GrantedScopes(), next.GrantedScopes())) > 0 {
 		s.revokeTokensOfKeys(k.GetTenant(), k.Marker())
 	}
 	s.PutAPIKey(k, next)
@@ -169,11 +170,15 @@ func (s step) applyRules(k *state.APIKey) {
 	owner, _ := s.findOwner(app)
 	k.Suspended = !tenant.AllowsAPIKeys() || app == nil || app.GetSuspended()
 	k.Withheld = nil
+	k.Successors = s.listSuccessors(k)
 
 	approved := k.GetApproved() && app.GetOwner() == ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: approved, IsSandbox: k.GetSandbox()})
 	if k.GetAllScopes() {
-		k.Scopes = must(holder.ListScopesForAPIKey(k.GetApis()...))
+		k.Scopes = must(holder.ListScopesForAPIKey(k.OnlyAPIs()...))
+		if s.keysFollowVersions() {
+			k.Withheld = k.ListScopesBeyondRoom()
+		}
 		return
 	}
 	for _, scope := range k.GetScopes() {

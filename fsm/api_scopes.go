@@ -120,7 +120,7 @@ func (s step) followSubscription(changed *state.Subscription) {
 	if scoped || changed.ScopeRule().Limited {
 		s.publishForeignKeys(tenant, changed.GetHolder())
 	}
-	if scoped {
+	if scoped || s.isLaterVersion(tenant, changed.GetApi()) {
 		s.updateAPIKeysOf(tenant, id)
 	}
 }

@@ -84,6 +84,9 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
 	for _, t := range s.Tenants() {
 		s.reviewPartners(t.GetId())
 		s.IndexBroughtAudiences(t.GetId())
+		if s.keysFollowVersions() && s.isLive(t.GetId()) {
+			s.startReview(t.GetId())
+		}
 	}
 	s.openUsageBooks()
 	return command.Result{}

@@ -48,7 +48,11 @@ func cloneOf[T proto.Message](m T) T { return proto.Clone(m).(T) }
 
 // without returns a new list with the items of all that are not in some.
 func without(all, some []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(item string) bool { return slices.Contains(some, item) })
+	sorted := slices.Sorted(slices.Values(some)) // an API key can have thousands of scopes
+	return slices.DeleteFunc(slices.Clone(all), func(item string) bool {
+		_, found := slices.BinarySearch(sorted, item)
+		return found
+	})
 }
 
 func overlaps(a, b []string) bool {

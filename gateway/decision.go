@@ -62,14 +62,17 @@ func newShutdownRefusal() *core.Refusal {
 	}
 }
 
-// decide checks and counts one request from a proxy, and records the duration. lastCheck, if set, may still refuse the caller before
-// the request counts. Exactly one of the results is nil.
+// decide checks and counts one request from a proxy, and records the duration. lastCheck may still refuse the caller before
+// the request counts, and is nil if the proxy is not the gateway's own. Exactly one of the results is nil.
 func (s *Server) decide(in *inputs, lastCheck func(*core.Identity) *core.Refusal) (*core.Identity, *core.Refusal) {
 	start := time.Now()
 	who, refused := s.validateSafely(in, start)
-	if refused == nil && lastCheck != nil {
-		in.who = who
-		refused = lastCheck(who)
+	if refused == nil {
+		if in.who = who; lastCheck != nil {
+			refused = lastCheck(who)
+		} else {
+			refused = in.checkBehindProxy()
+		}
 	}
 	if refused != nil {
 		in.call.Refuse(refused.Reason) // does nothing if Check has refused it

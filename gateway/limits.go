@@ -43,7 +43,7 @@ func (s *Server) count(in *inputs) *core.Refusal {
 		in.figures = limit.Headers()
 	}
 
-	if in.model != nil && in.model.isRead {
+	if in.model != nil && in.model.endpoint.IsRead() {
 		var err error
 		if in.model.reservation, err = in.call.Reserve(in.model.EstimatedInput()); err != nil {
 			return asRefusal(err)

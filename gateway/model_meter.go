@@ -61,7 +61,7 @@ func (m *modelMeter) Settle(cost int64) { m.request.reservation.Release(cost) }
 // noteCallerLeft ends the request to the backend. If that is at work, it gets a moment to state what the call has cost.
 func (m *modelMeter) noteCallerLeft() {
 	m.callerLeft.Do(func() {
-		if !m.request.isRead || !m.IsSent() {
+		if !m.request.endpoint.IsRead() || !m.IsSent() {
 			m.cancel(nil)
 			return
 		}
@@ -74,7 +74,7 @@ func (m *modelMeter) noteCallerLeft() {
 // watch makes a response's body charge its tokens, also those that the caller does not wait for.
 func (m *modelMeter) watch(response *http.Response) {
 	m.Watch(response)
-	if m.request.isRead && !m.IsFinished() {
+	if m.request.endpoint.IsRead() && !m.IsFinished() {
 		response.Body = &awaitedBody{ReadCloser: response.Body, meter: m}
 	}
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"slices"
@@ -17,7 +18,7 @@ const minModelBody = 32 << 20
 // modelRequest is a request with a body, or for a WebSocket, at an API that serves models.
 type modelRequest struct {
 	modelusage.Request
-	isRead      bool // its path is one of those whose format the proxy reads
+	endpoint    modelusage.Endpoint
 	isWebSocket bool
 	reservation *core.Reservation // nil unless it holds a part of the caller's budget
 
@@ -38,7 +39,7 @@ func listsModels(api *match.API) bool {
 }
 
 // readModelCall sets in.model for a request with a body, or for a WebSocket.
-func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match.API, in *inputs, large *largeBody) *core.Refusal {
+func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, route core.Route, in *inputs, large *largeBody) *core.Refusal {
 	if r.ContentLength == 0 { // such as a GET of a stored answer, which states its usage again
 		if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 			in.model = &modelRequest{isWebSocket: true}
@@ -46,9 +47,10 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match
 		return nil
 	}
 
-	endpoint := modelusage.FindEndpoint(r.URL.Path)
-	if endpoint == modelusage.Other && !listsModels(api) {
-		in.model = &modelRequest{}
+	base, rest := splitBackendPath(r, route)
+	endpoint := cmp.Or(modelusage.FindEndpoint(base+rest), modelusage.FindEndpoint(r.URL.Path))
+	in.model = &modelRequest{endpoint: endpoint}
+	if !endpoint.IsRead() && !listsModels(route.API) {
 		return nil
 	}
 
@@ -56,13 +58,16 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match
 	if refused != nil {
 		return refused
 	}
-	if endpoint == modelusage.Other {
-		in.model = &modelRequest{Request: modelusage.ReadOther(strings.Join(r.Header.Values("Content-Type"), ","), body)}
-		return nil
-	}
 
-	request, changed := modelusage.ReadRequest(endpoint, body)
-	in.model = &modelRequest{Request: request, isRead: true}
+	var changed []byte
+	if endpoint.IsRead() {
+		in.model.Request, changed = modelusage.ReadRequest(endpoint, body)
+	} else {
+		in.model.Request = modelusage.ReadOther(strings.Join(r.Header.Values("Content-Type"), ","), body)
+	}
+	if listsModels(route.API) {
+		in.model.ReadPath(base, rest)
+	}
 	if changed == nil {
 		return nil
 	}
@@ -70,7 +75,7 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match
 	if refused := in.claim.take(addressShare{bytes: int64(len(changed))}); refused != nil {
 		return refused
 	}
-	if request.OnlyAddsOptions {
+	if in.model.OnlyAddsOptions {
 		in.model.openOwnBody = r.GetBody
 		in.model.ownSize = r.ContentLength
 	}
@@ -78,49 +83,79 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match
 	return nil
 }
 
-// checkModelCall refuses a call that would get around the caller's budget or list of models.
-func (p *proxy) checkModelCall(api *match.API, in *inputs) *core.Refusal {
-	if in.model == nil {
-		return nil
+// splitBackendPath returns the decoded path that the backend gets: what stands for the API's context, and what the caller has added.
+func splitBackendPath(r *http.Request, route core.Route) (base, rest string) {
+	context := strings.TrimSuffix(route.API.Context, "/")
+	rest, hasContext := strings.CutPrefix(r.URL.Path, context)
+	if !hasContext {
+		return "", rest
 	}
+	return cmp.Or(route.Backend.Path, context), rest
+}
 
-	models := in.call.Models()
-	if in.model.isWebSocket && (in.call.HasBudget() || len(models) > 0) {
-		return newWebSocketRefusal()
-	}
-	if refused := checkModel(in.model, models); refused != nil {
-		return refused
-	}
-	if !in.call.HasBudget() {
-		return nil
-	}
+// isCharged reports whether the call may run a model.
+func (m *modelRequest) isCharged() bool {
+	return m != nil && m.endpoint != modelusage.TokenCount && m.endpoint != modelusage.Stored
+}
 
-	problem := in.model.Problem
-	if !in.model.isRead {
-		request, _ := p.server.buildRequest(in) // decide has accepted it
-		if !api.ListsOperation(match.Request{Method: request.Method, Override: request.MethodOverride, URL: request.URL}) {
-			problem = "it does not read the format of this path; call one that ends in /chat/completions, /responses, /embeddings or " +
-				"/messages, such as the provider's OpenAI-compatible path, or ask the API's developer to list this operation without a wildcard"
-		}
-	}
-	if problem == "" {
+// hasPlanForModels reports whether the caller's plan limits tokens or models.
+func hasPlanForModels(call core.Call) bool { return call.HasBudget() || len(call.Models()) > 0 }
+
+// checkBehindProxy is the last check of a request that another proxy asks about. The gateway then sees neither its body nor its answer.
+func (in *inputs) checkBehindProxy() *core.Refusal {
+	if !hasPlanForModels(in.call) {
 		return nil
 	}
 	return &core.Refusal{
-		Reason: core.Uncountable, Status: http.StatusBadRequest,
-		Message: "the gateway cannot count model tokens for your budget, because " + problem,
+		Reason: core.Uncountable, Status: http.StatusForbidden,
+		Message: "your plan limits model tokens or models, which the gateway cannot enforce behind another proxy; its operator must " +
+			"send this API's calls through the gateway's own proxy (proxy_listen) instead, or give you a plan without these limits",
 	}
 }
 
-// checkModel refuses a call whose body may name another model than the allowed ones. Without any, all are allowed.
+// checkModelCall refuses a call that would get around the caller's budget or list of models.
+func (p *proxy) checkModelCall(api *match.API, in *inputs) *core.Refusal {
+	if in.model == nil || !hasPlanForModels(in.call) {
+		return nil
+	}
+	if in.model.isWebSocket {
+		return newWebSocketRefusal()
+	}
+	if refused := checkModel(in.model, in.call.Models()); refused != nil {
+		return refused
+	}
+
+	if !in.model.endpoint.IsRead() && in.model.endpoint != modelusage.TokenCount {
+		request, _ := p.server.buildRequest(in) // decide has accepted it
+		if !api.IsBeyondBudget(match.Request{Method: request.Method, Override: request.MethodOverride, URL: request.URL}) {
+			return newUncountableRefusal("it does not read this path as a model call; call one that ends in /chat/completions, /responses, " +
+				"/embeddings or /messages, such as the provider's OpenAI-compatible path, or ask an administrator to mark this operation " +
+				"with beyond_budget")
+		}
+	}
+	if in.model.Problem != "" && in.call.HasBudget() {
+		return newUncountableRefusal(in.model.Problem)
+	}
+	return nil
+}
+
+func newUncountableRefusal(problem string) *core.Refusal {
+	return &core.Refusal{
+		Reason: core.Uncountable, Status: http.StatusBadRequest,
+		Message: "the gateway cannot hold this call to your plan for models, because " + problem,
+	}
+}
+
+// checkModel refuses a call that may name another model than the allowed ones. Without any, all are allowed.
 func checkModel(call *modelRequest, allowed []string) *core.Refusal {
 	if len(allowed) == 0 {
 		return nil
 	}
 
 	problem := call.ModelProblem
-	if call.Model != "" && !slices.Contains(allowed, call.Model) {
-		problem = "the body names another; use one of these, or ask the API's developer for another plan"
+	isOther := func(model string) bool { return model != "" && !slices.Contains(allowed, model) }
+	if isOther(call.Model) || slices.ContainsFunc(call.Helpers, isOther) {
+		problem = "the call names another; use one of these, or ask the API's developer for another plan"
 	}
 	if problem == "" {
 		return nil

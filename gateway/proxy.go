@@ -226,7 +226,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if servesModels(route.API) {
-		if refused := p.readModelCall(w, r, route.API, in, &large); refused != nil {
+		if refused := p.readModelCall(w, r, route, in, &large); refused != nil {
 			p.writeRefusal(w, in, refused)
 			return
 		}
@@ -383,7 +383,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 	}
 	ctx := r.Context()
 	var meter *modelMeter
-	if in.model != nil {
+	if in.model.isCharged() {
 		meter = startModelMeter(ctx, in)
 		defer meter.close()
 		ctx = meter.ctx

@@ -144,9 +144,15 @@ func chooseAPIOfKey(in *Input, key *state.APIKey) (chosen *state.API, err error)
 }
 
 // listAPIsOfKey returns the key's only API, or else those whose audience the request names, or else those that the client stands for.
+// A key that was made for one API gets a token for a successor if the request names an audience, or if that API admits it no more.
 func listAPIsOfKey(in *Input, key *state.APIKey) (names []string) {
-	if len(key.GetApis()) == 1 {
+	if len(key.OnlyAPIs()) == 1 {
 		return key.GetApis()
+	}
+	if len(key.GetApis()) == 1 && len(in.Audience) == 0 {
+		if api, _ := in.View.API(in.Tenant.GetId(), key.GetApis()[0]); api != nil && in.View.AdmitsAPIKey(api, key) {
+			return key.GetApis()
+		}
 	}
 
 	audiences := in.Audience

@@ -114,7 +114,9 @@ func PublishedAPI(a *state.API) wire.API {
 	if len(a.GetAllowedOrigins()) > 0 {
 		out.CORS = match.CORS{Origins: a.GetAllowedOrigins(), Cookies: a.GetAllowCookies()}
 	}
-	if !a.IsHidden() { // anybody may read its name in the 410 of the earlier version
+	if a.IsHidden() { // anybody could read its name in the 410 of an earlier version
+		out.HiddenSucceeds = a.GetSucceeds()
+	} else {
 		out.Succeeds = a.GetSucceeds()
 	}
 	out.Requires = out.UsedFeatures()
@@ -213,7 +215,7 @@ func publishedOperations(a *state.API) wire.API {
 		out.Operations = append(out.Operations, wire.Operation{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
 			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(), UsersOnly: r.GetUsersOnly(), RatePerAddress: r.GetRatePerAddress().Rule(),
-			NoWebSocket: r.GetNoWebsocket(), WithoutSlash: r.GetWithoutSlash(),
+			NoWebSocket: r.GetNoWebsocket(), WithoutSlash: r.GetWithoutSlash(), BeyondBudget: r.GetBeyondBudget(),
 		})
 	}
 	if a.IsMCP() {

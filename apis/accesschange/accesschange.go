@@ -44,6 +44,7 @@ const (
 	pathTaken          = "path_taken" // by another API, whose context or backend lies there
 	hostTaken          = "host_taken" // it shares its context, and no longer answers on some host
 	limitLowered       = "limit_lowered"
+	keyForOtherAPIs    = "key_for_other_apis" // only in Report.CannotMove
 
 	// With these, the caller may be hit by a changed setting.
 	apiChanged     = "api_changed"
@@ -61,6 +62,8 @@ type Report struct {
 	Gains List `json:"gains"`
 	// ClearedDefaults lists those whose default audience goes with a deleted API. An entry that names nobody stands for the tenant.
 	ClearedDefaults List `json:"cleared_defaults,omitzero"`
+	// CannotMove lists the callers of an API that is being deprecated whom its newest version would refuse.
+	CannotMove List `json:"cannot_move,omitzero"`
 	// NeedsConfirmation is true if somebody may lose an API, other than by a block or because something is disabled.
 	NeedsConfirmation bool `json:"needs_confirmation"`
 	Incomplete        bool `json:"incomplete"` // there were too many callers to compare them all
@@ -90,7 +93,7 @@ type change struct {
 	Reason    string `json:"reason,omitempty"`    // only of a loss
 	Operation string `json:"operation,omitempty"` // the first of those concerned
 	Audience  string `json:"audience,omitempty"`
-	OtherAPI  string `json:"other_api,omitempty"` // with pathTaken
+	OtherAPI  string `json:"other_api,omitempty"` // with pathTaken, and in Report.CannotMove
 	Setting   string `json:"setting,omitempty"`   // the first of those that may hit the caller
 	KeyType   string `json:"key_type,omitempty"`  // if the caller has keys of both types, and only those of one lose
 }
@@ -148,6 +151,7 @@ type comparison struct {
 	questions map[string]*question // by API
 	callers   map[string][]caller  // by holder
 	everybody map[string][]caller  // the clients of all holders; nil until they are needed
+	retiring  []string             // the APIs whose deprecation is announced, moved or repeated
 	cleared   []string             // the audiences whose defaults are listed
 	apis      []*state.API         // all that exist before the writes; nil until they are needed
 }
@@ -161,6 +165,12 @@ func (x *comparison) run(written []subject) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.questions)) {
 		if err := x.compareAPI(name, x.questions[name]); err != nil {
+			return err
+		}
+	}
+
+	for _, name := range slices.Sorted(slices.Values(x.retiring)) {
+		if err := x.listStranded(name); err != nil {
 			return err
 		}
 	}
@@ -288,7 +298,7 @@ func (x *comparison) add(list *List, pair *apiPair, holder string, c *change) {
 	}
 
 	list.Count++
-	if c.needsConfirmation() {
+	if c.needsConfirmation() && list != &x.report.CannotMove { // those lose nothing by this write, or are among the losers too
 		x.report.NeedsConfirmation = true
 	}
 	if len(list.Items) == maxListed || !x.maySee(pair, holder) {

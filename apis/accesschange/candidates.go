@@ -63,6 +63,9 @@ func (x *comparison) ask(s subject) error {
 
 	holders := []string{s.holder}
 	if s.holder == "" {
+		if announcesRetirement(old, next) {
+			x.retiring = append(x.retiring, s.api)
+		}
 		if (old == nil) == (next == nil) && isHarmless(old, next) {
 			return nil
 		}

@@ -55,7 +55,7 @@ func listAPIRisks(old, next *state.API) (risks []risk) {
 	return risks
 }
 
-// listLostMarks returns the members by which an operation that stays refuses handshakes or a final slash, which it has let pass.
+// listLostMarks returns the members by which an operation that stays refuses handshakes, a final slash or bodies that it has let pass.
 func listLostMarks(old, next *state.API) (marks []string) {
 	before := map[string]*state.Operation{}
 	for _, o := range old.GetOperations() {
@@ -69,6 +69,9 @@ func listLostMarks(old, next *state.API) (marks []string) {
 		}
 		if earlier != nil && !earlier.GetWithoutSlash() && o.GetWithoutSlash() {
 			marks = append(marks, "without_slash")
+		}
+		if earlier.GetBeyondBudget() && !o.GetBeyondBudget() {
+			marks = append(marks, "beyond_budget")
 		}
 	}
 	return marks

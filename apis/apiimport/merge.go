@@ -133,6 +133,7 @@ func (m *merger) mergeOperations(in Import) {
 			wanted.NoWebSocket = operation.NoWebSocket || !operation.Public
 		}
 		wanted.WithoutSlash = operation.WithoutSlash
+		wanted.BeyondBudget = operation.BeyondBudget
 		if m.decide(key, change, in.Overwrite || len(in.Stored.Operations) == 0) {
 			operation = wanted
 		}

@@ -130,7 +130,7 @@ func (p *KeyApplicant) checkScopes(k *state.APIKey, ofAPIs []string) error {
 	if err != nil {
 		return err
 	}
-	for _, api := range k.GetApis() { // also those that do not fit into a key that names none
+	for _, api := range k.GetApis() { // at feature level 1, not all fit into a key that names none
 		found, err := holder.ListScopesAt(api)
 		if err != nil {
 			return err

@@ -106,6 +106,7 @@ func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, dev *Developer,
 	k := &state.APIKey{
 		Tenant: dev.Tenant, Application: application, Name: old.GetName(), Apis: old.GetApis(), AllScopes: old.GetAllScopes(),
 		Networks: old.GetNetworks(), Sandbox: old.GetSandbox(), Approved: old.GetApproved(), Lifetime: old.GetLifetime(), Replaces: id,
+		Successors: old.GetSuccessors(), // those behind a deleted version could not be found again
 	}
 	if !k.GetAllScopes() {
 		k.Scopes = old.GetScopes()
@@ -283,7 +284,7 @@ func hashOf(k *state.APIKey) match.APIKeyHash {
 // PublishedAPIKey converts an API key to the form sent to gateways.
 func PublishedAPIKey(k *state.APIKey) *match.APIKey {
 	out := &match.APIKey{
-		Hash: hashOf(k), Tenant: k.GetTenant(), Application: k.GetApplication(), APIs: k.GetApis(), AllScopes: k.GetAllScopes(),
+		Hash: hashOf(k), Tenant: k.GetTenant(), Application: k.GetApplication(), APIs: k.OnlyAPIs(), AllScopes: k.GetAllScopes(),
 		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(), Sandbox: k.GetSandbox(),
 		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
 	}
@@ -301,6 +302,7 @@ type APIKeyInfo struct {
 	Name        string   `json:"name,omitempty"`
 	Application string   `json:"application"`
 	APIs        []string `json:"apis"` // empty: all that admit the application
+	Successors  []string `json:"successors,omitempty"`
 	KeyType     string   `json:"key_type"`
 	State       string   `json:"state"`                  // active, suspended or expired
 	SuspendedBy string   `json:"suspended_by,omitempty"` // see findSuspension
@@ -317,7 +319,7 @@ type APIKeyInfo struct {
 func DescribeAPIKey(v *state.View, k *state.APIKey, now time.Time) APIKeyInfo {
 	info := APIKeyInfo{
 		ID: k.GetId(), Name: k.GetName(), Application: k.GetApplication(), APIs: append([]string{}, k.GetApis()...), State: "active",
-		KeyType: subscription.KeyType(k.GetSandbox()), AllScopes: k.GetAllScopes(),
+		KeyType: subscription.KeyType(k.GetSandbox()), AllScopes: k.GetAllScopes(), Successors: k.GetSuccessors(),
 		Scopes: append([]string{}, k.GrantedScopes()...), Withheld: k.GetWithheld(), Networks: append([]string{}, k.GetNetworks()...),
 		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(),
 	}
@@ -345,7 +347,7 @@ func findSuspension(v *state.View, k *state.APIKey) string {
 		api, err := v.API(k.GetTenant(), name)
 		return api != nil && err == nil && v.AdmitsAPIKey(api, k)
 	}
-	if len(k.GetApis()) > 0 && !slices.ContainsFunc(k.GetApis(), admitsKey) {
+	if len(k.GetApis()) > 0 && !slices.ContainsFunc(k.OnlyAPIs(), admitsKey) {
 		return "apis"
 	}
 	return ""

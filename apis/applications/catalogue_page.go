@@ -6,6 +6,7 @@ import (
 	"html"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -61,7 +62,7 @@ func (c *Catalogue) Find(name string) (*state.API, error) {
 }
 
 // DescribeInFull returns the page of an API that Find has returned. It fails only if the store cannot be read.
-func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
+func (c *Catalogue) DescribeInFull(api *state.API, now time.Time) (CataloguePage, error) {
 	entry, err := c.Describe(api)
 	if err != nil {
 		return CataloguePage{}, err
@@ -81,12 +82,9 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 		}
 	}
 
-	successor, err := c.v.SuccessorOf(api)
+	successor, err := c.findSuccessor(api, now)
 	if err != nil {
 		return CataloguePage{}, err
-	}
-	if successor != nil && !c.Shows(successor) {
-		successor = nil
 	}
 
 	docs, err := apiimport.ParseOperationDocs(stored.GetOperations())

@@ -2,6 +2,7 @@ package applications
 
 import (
 	"slices"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -50,6 +51,19 @@ func (c *Catalogue) listVersions(api *state.API) ([]CatalogueVersion, error) {
 		c.versions[version.Name] = shown
 	}
 	return shown, c.Err()
+}
+
+// findSuccessor returns the next version of an API, or the newest of a deprecated one, if the catalogue shows that. Otherwise it is nil.
+func (c *Catalogue) findSuccessor(api *state.API, now time.Time) (*state.API, error) {
+	if api.IsDeprecated() {
+		return c.v.NewestVersionOf(api, now.Unix(), c.Shows)
+	}
+
+	next, err := c.v.SuccessorOf(api)
+	if next == nil || !c.Shows(next) {
+		return nil, err
+	}
+	return next, nil
 }
 
 // findEarlier returns the API that api succeeds, or nil.

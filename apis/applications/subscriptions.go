@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -301,7 +302,7 @@ func (s *Service) Subscribe(
 	}
 	result, err = s.cfg.Propose(ctx, c)
 	if result.Reject == command.Conflict {
-		return out, result, NewViewer(v, dev).ExplainDeprecation(name)
+		return out, result, NewViewer(v, dev).ExplainDeprecation(name, s.cfg.Now())
 	}
 	if err != nil {
 		return out, result, err
@@ -351,10 +352,11 @@ func explainBlock(r command.Result, api string) error {
 }
 
 // ExplainDeprecation returns the refusal of a new subscriber at a deprecated API. It names the successor, if the viewer may see that.
-func (w *Viewer) ExplainDeprecation(name string) error {
+func (w *Viewer) ExplainDeprecation(name string, now time.Time) error {
 	text := fmt.Sprintf("the API %q is deprecated, and takes no new subscribers", name)
-	next, _ := w.v.SuccessorOf(&state.API{Tenant: w.dev.Tenant, Name: name}) // without it, the text says less
-	if next != nil && w.Sees(next) {
+	takesHer := func(next *state.API) bool { return !next.IsDeprecated() && w.Sees(next) }
+	next, _ := w.v.NewestVersionOf(&state.API{Tenant: w.dev.Tenant, Name: name}, now.Unix(), takesHer) // without it, the text says less
+	if next != nil {
 		return &Refused{CodeConflict, fmt.Sprintf("%s; subscribe to its successor %q", text, next.GetName())}
 	}
 	return &Refused{CodeConflict, text + "; ask its developer what to use instead"}

@@ -482,7 +482,7 @@ components:
         contact_email: {type: string, maxLength: 255}
         contact_url: {$ref: '#/components/schemas/APIMembers/properties/contact_url'}
         documentation_url: {$ref: '#/components/schemas/APIMembers/properties/documentation_url'}
-        successor: {type: string, description: 'Its next version, if the catalogue shows that'}
+        successor: {type: string, description: 'Its next version, or of a deprecated API the newest that has not ended, if the catalogue shows that'}
         has_document: {type: boolean, description: Whether there is an OpenAPI document to download}
         can_try: {type: boolean, description: "True if the gateways' reverse proxy serves it, so that the portal's page can call it"}
         default_plan: {type: string, description: The plan of a subscription whose approver picks no other}
@@ -536,6 +536,7 @@ components:
         rate_per_address: {$ref: 'plans.yaml#/components/schemas/PlanRate'}
         websocket: {type: boolean, description: 'If true, a public operation also takes a WebSocket handshake'}
         without_slash: {type: boolean, description: 'Only with the path /. If true, it stands for the context alone, and /* decides about the context with a final slash'}
+        beyond_budget: {type: boolean, description: 'If true, a caller whose plan limits tokens or models may send a body that the proxy does not read as a model call. Her budget may miss what that costs, so a developer''s mark waits for an administrator'}
     ScopeSets:
       description: Instead of `scopes`. A token needs all scopes of any one set
       type: array

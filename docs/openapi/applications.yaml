@@ -878,6 +878,7 @@ components:
           suspended_by: {type: string, enum: [application, owner, tenant, apis], description: 'Why it is suspended. The `application` is disabled; it has no group and its `owner` is disabled or deleted; the `tenant` allows no API keys; or all `apis` that it names refuse it'}
           scopes: {type: array, items: {type: string}}
           all_scopes: {type: boolean, description: True if it names none and follows the subscriptions}
+          successors: {type: array, items: {type: string}, description: 'The later versions of `apis` at which it works too, because the application is subscribed to them'}
           withheld_scopes: {type: array, items: {type: string}, description: Scopes of the API key that the application may not have at present}
           networks: {type: array, items: {type: string}}
           created_at: {type: integer, format: int64}

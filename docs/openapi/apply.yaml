@@ -219,6 +219,9 @@ components:
         cleared_defaults:
           allOf: [{$ref: '#/components/schemas/AccessChangeList'}]
           description: Those whose `default_audience` is cleared, because its last API is deleted. An item that names nobody stands for the tenant
+        cannot_move:
+          allOf: [{$ref: '#/components/schemas/AccessChangeList'}]
+          description: If the write deprecates an API or moves its sunset, those of its callers whom its newest version would refuse
         needs_confirmation: {type: boolean, description: 'Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`'}
         incomplete: {type: boolean, description: There were too many callers to compare them all}
     AccessChangeList:
@@ -244,12 +247,12 @@ components:
         key_manager: {type: string}
         anonymous: {type: boolean, description: It stands for all who call public operations without a credential}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'If it has keys of both types, and only those of one lose'}
-        other_api: {type: string, description: 'With `path_taken`: the API whose context or backend lies at the path in `operation`'}
+        other_api: {type: string, description: 'With `path_taken`: the API whose context or backend lies at the path in `operation`. In `cannot_move`: the newest version'}
         setting: {type: string, description: 'With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does'}
         reason:
           type: string
           description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
-          enum: [api_deleted, api_disabled, api_sunset, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_needed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
+          enum: [api_deleted, api_disabled, api_sunset, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_needed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, key_for_other_apis, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
         operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
         audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
 

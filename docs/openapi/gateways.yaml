@@ -731,6 +731,7 @@ components:
               address: {type: string, description: The URL at which clients call the API}
               created_at: {type: integer, format: int64, description: 'In Unix milliseconds. It tells the usage of the API from that of others of its name'}
               succeeds: {type: string, description: 'Its earlier version, whose 410 may name it. Missing if it is hidden from some developers'}
+              hidden_succeeds: {type: string, description: 'Instead of `succeeds` if it is hidden. No 410 names it, but one may name its successors'}
               deprecation:
                 type: object
                 description: Set if the API is deprecated. Times are seconds since 1970
@@ -818,6 +819,7 @@ components:
         closed: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/closed'}
         users_only: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/users_only'}
         without_slash: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/without_slash'}
+        beyond_budget: {$ref: 'apis.yaml#/components/schemas/APIOperation/properties/beyond_budget'}
         scope_sets: {$ref: 'apis.yaml#/components/schemas/ScopeSets'}
         rate_per_address: {$ref: 'plans.yaml#/components/schemas/PlanRate'}
         no_websocket: {type: boolean, description: A public operation refuses a WebSocket handshake}

@@ -182,6 +182,7 @@ func (h *Holder) AppendScopesAt(scopes []string, api string) []string {
 // ListScopesForAPIKey returns the scopes that an API key has if it names none, sorted. These are the ones that the holder may have at
 // the given APIs or, without any, those that its application's subscriptions give.
 func (h *Holder) ListScopesForAPIKey(apis ...string) (scopes []string, err error) {
+	isCut := h.v.Counters().Level < 2
 	followsSubscriptions := len(apis) == 0
 	if followsSubscriptions {
 		h.v.EachSubscriptionRule(h.tenant.GetId(), subscription.OfApplication(h.application()), func(s *state.Subscription) {
@@ -197,11 +198,17 @@ func (h *Holder) ListScopesForAPIKey(apis ...string) (scopes []string, err error
 			rule := h.v.ScopesOfAPI(h.tenant.GetId(), api)
 			found = slices.DeleteFunc(found, func(name string) bool { return h.findSourceAt(rule, name) != subscribed })
 		}
-		scopes = append(scopes, state.FitIntoAPIKey(found)...)
+		if isCut {
+			found = state.FitIntoAPIKey(found)
+		}
+		scopes = append(scopes, found...)
 	}
 	slices.Sort(scopes)
 	scopes = slices.Compact(scopes)
-	return scopes[:min(len(scopes), state.MaxAPIKeyAllScopes)], nil
+	if isCut {
+		scopes = scopes[:min(len(scopes), state.MaxAPIKeyAllScopes)]
+	}
+	return scopes, nil
 }
 
 // ListScopesAt returns the scopes of an API that the holder may have there, sorted.

@@ -1,8 +1,15 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
+	"sync"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // apisByEarlier finds the APIs in force by the name of the one that they succeed.
@@ -21,4 +28,46 @@ func (v *View) SuccessorOf(api *API) (*API, error) {
 		return nil, err
 	}
 	return v.API(api.GetTenant(), slices.Max(names))
+}
+
+var succeedsField = sync.OnceValue(func() protowire.Number { return fieldNumber(&API{}, "succeeds") })
+
+// PredecessorOf returns the name of the API that one succeeds, or "". It decodes nothing else of the record, which may be large.
+func (b *Batch) PredecessorOf(tenant, api string) (earlier string, exists bool) {
+	row, exists := b.get(storage.Key(tableAPIs, tenant, api))
+	name, _ := cutField(row, succeedsField())
+	return string(name), exists
+}
+
+// NewestVersionOf returns where the callers of a deprecated API can go: its newest later version that is in force, has not ended at now
+// (Unix seconds) and fits, or nil. fits may be nil. It scans the tenant's APIs, since no lookup has the disabled versions in between.
+func (v *View) NewestVersionOf(api *API, now int64, fits func(*API) bool) (newest *API, err error) {
+	type succession struct{ earlier, later string }
+	var all []succession
+	prefix := storage.Key(tableAPIs, api.GetTenant())
+	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(key, row []byte) error {
+		if earlier, _ := cutField(row, succeedsField()); len(earlier) > 0 {
+			all = append(all, succession{string(earlier), keyPart(key, 1)})
+		}
+		return nil
+	})
+	slices.SortFunc(all, func(a, b succession) int { return cmp.Compare(a.earlier, b.earlier) })
+
+	successors := func(name string) (names []string) {
+		i, _ := slices.BinarySearchFunc(all, name, func(s succession, name string) int { return cmp.Compare(s.earlier, name) })
+		for ; i < len(all) && all[i].earlier == name; i++ {
+			names = append(names, all[i].later)
+		}
+		return names
+	}
+	isLive := func(name string) bool {
+		if err == nil {
+			newest, err = v.API(api.GetTenant(), name)
+		}
+		return newest != nil && !newest.IsOffline() && !newest.HasEnded(now) && (fits == nil || fits(newest))
+	}
+	if subscription.FindNewest(api.GetName(), successors, isLive) == "" {
+		return nil, err
+	}
+	return newest, err
 }

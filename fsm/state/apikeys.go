@@ -83,14 +83,21 @@ func (a *API) KeysMarker() string { return SourceMarker("", "keys of API", a.Get
 // Marker returns the marker of the tokens that were exchanged from the key, by which they can end without it.
 func (k *APIKey) Marker() string { return SourceMarker("", "API key", k.GetId()) }
 
-// IsFor reports whether the key was made for all APIs, or for this one.
+// IsFor reports whether the key was made for all APIs, for this one, or for an earlier version from which it has followed.
 func (k *APIKey) IsFor(api string) bool {
-	return len(k.GetApis()) == 0 || slices.Contains(k.GetApis(), api)
+	return len(k.GetApis()) == 0 || slices.Contains(k.GetApis(), api) || slices.Contains(k.GetSuccessors(), api)
 }
+
+// OnlyAPIs returns the APIs that the key names, followed by their successors at which it works. It is empty for a key for all APIs.
+func (k *APIKey) OnlyAPIs() []string { return slices.Concat(k.GetApis(), k.GetSuccessors()) }
 
 // GrantedScopes returns the scopes that the key has at present.
 func (k *APIKey) GrantedScopes() []string {
-	return slices.DeleteFunc(slices.Clone(k.GetScopes()), func(scope string) bool { return slices.Contains(k.GetWithheld(), scope) })
+	withheld := slices.Sorted(slices.Values(k.GetWithheld()))
+	return slices.DeleteFunc(slices.Clone(k.GetScopes()), func(scope string) bool {
+		_, isWithheld := slices.BinarySearch(withheld, scope)
+		return isWithheld
+	})
 }
 
 // APIKey returns an API key, or nil if it does not exist. It sees the batch's own writes.
@@ -171,15 +178,32 @@ func (b *Batch) PutAPIKeyReview(r *APIKeyReview) {
 // DeleteAPIKeyReview marks the review of a tenant's API keys as finished.
 func (b *Batch) DeleteAPIKeyReview(tenant string) { b.delete(storage.Key(tableAPIKeyReviews, tenant)) }
 
-// Limits of one API key. Gateways hold every key in memory, and pass its scopes at an API on in a header.
+// Limits of one API key. Gateways hold every key in memory.
 const (
 	MaxAPIKeyAPIs       = 32   // that it names
-	MaxAPIKeyScopes     = 100  // that it names, or has by one API
+	MaxAPIKeyScopes     = 100  // that it names; at feature level 1, also that it has by one API
 	MaxAPIKeyScopeBytes = 2048 // of those
-	MaxAPIKeyAllScopes  = 1000 // that it has by all of its APIs
+	MaxAPIKeyAllScopes  = 1000 // that it has by all of its APIs at feature level 1
+
+	// maxAPIKeyNameBytes limits the names of all of its APIs and scopes, so that it fits into an event for gateways.
+	maxAPIKeyNameBytes = 240 << 10
 )
 
-// FitIntoAPIKey returns the first scopes, as many as an API key can name, or have by one API.
+// ListScopesBeyondRoom returns the last of the key's scopes, for which its event has no room.
+func (k *APIKey) ListScopesBeyondRoom() []string {
+	size := 0
+	for _, name := range k.OnlyAPIs() {
+		size += len(name) + len(`"",`)
+	}
+	for i, name := range k.GetScopes() {
+		if size += len(name) + 1; size > maxAPIKeyNameBytes {
+			return slices.Clone(k.GetScopes()[i:])
+		}
+	}
+	return nil
+}
+
+// FitIntoAPIKey returns the first scopes, as many as an API key can name.
 func FitIntoAPIKey(scopes []string) []string {
 	size := -1
 	for i, name := range scopes {

@@ -41,8 +41,9 @@ type APIKey struct {
 	Lifetime    int64                  `protobuf:"varint,13,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // seconds; 0: the key never expires
 	Replaces    string                 `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`  // id of the key that was revoked when this key was created
 	// The state machine sets the fields below.
-	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`    // scopes that the application may not have at present
-	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // its application is, or the tenant allows no API keys at present
+	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`      // scopes that the application may not have at present
+	Successors    []string `protobuf:"bytes,320,rep,name=successors,proto3" json:"successors,omitempty"` // the later versions of apis to which the application is subscribed
+	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"`   // its application is, or the tenant allows no API keys at present
 	CreatedAt     int64    `protobuf:"varint,17,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	ExpiresAt     int64    `protobuf:"varint,18,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds; 0: never
 	Head          uint64   `protobuf:"varint,19,opt,name=head,proto3" json:"head,omitempty"`                            // only later revocations of its application or tenant end it
@@ -182,6 +183,13 @@ func (x *APIKey) GetReplaces() string {
 func (x *APIKey) GetWithheld() []string {
 	if x != nil {
 		return x.Withheld
+	}
+	return nil
+}
+
+func (x *APIKey) GetSuccessors() []string {
+	if x != nil {
+		return x.Successors
 	}
 	return nil
 }
@@ -331,7 +339,7 @@ var File_fsm_state_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\x99\x04\n" +
+	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xc0\x04\n" +
 	"\x06APIKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -349,7 +357,10 @@ const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\bapproved\x18\f \x01(\bR\bapproved\x12\x1a\n" +
 	"\blifetime\x18\r \x01(\x03R\blifetime\x12\x1a\n" +
 	"\breplaces\x18\x0e \x01(\tR\breplaces\x12\x1a\n" +
-	"\bwithheld\x18\x0f \x03(\tR\bwithheld\x12\"\n" +
+	"\bwithheld\x18\x0f \x03(\tR\bwithheld\x12%\n" +
+	"\n" +
+	"successors\x18\xc0\x02 \x03(\tB\x04\xb0\xb5\x18\x01R\n" +
+	"successors\x12\"\n" +
 	"\tsuspended\x18\x10 \x01(\bB\x04\xc0\xb5\x18\x02R\tsuspended\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x11 \x01(\x03R\tcreatedAt\x12\x1d\n" +

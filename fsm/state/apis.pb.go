@@ -901,6 +901,7 @@ type Operation struct {
 	RatePerAddress *Limit                 `protobuf:"bytes,11,opt,name=rate_per_address,json=ratePerAddress,proto3" json:"rate_per_address,omitempty"` // of a public operation; each gateway counts by itself
 	NoWebsocket    bool                   `protobuf:"varint,220,opt,name=no_websocket,json=noWebsocket,proto3" json:"no_websocket,omitempty"`          // of a public operation: it refuses a WebSocket handshake
 	WithoutSlash   bool                   `protobuf:"varint,221,opt,name=without_slash,json=withoutSlash,proto3" json:"without_slash,omitempty"`       // of the path /: it stands for the API's context alone, and not for that with a final slash
+	BeyondBudget   bool                   `protobuf:"varint,320,opt,name=beyond_budget,json=beyondBudget,proto3" json:"beyond_budget,omitempty"`       // a caller whose plan limits tokens or models may send a body that is no model call
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1022,6 +1023,13 @@ func (x *Operation) GetNoWebsocket() bool {
 func (x *Operation) GetWithoutSlash() bool {
 	if x != nil {
 		return x.WithoutSlash
+	}
+	return false
+}
+
+func (x *Operation) GetBeyondBudget() bool {
+	if x != nil {
+		return x.BeyondBudget
 	}
 	return false
 }
@@ -1874,7 +1882,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\"R\n" +
 	"\x06OpenTo\x12H\n" +
-	"\fkey_managers\x18\x01 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefB\x04\xe0\xb5\x18\x02R\vkeyManagers\"\xb4\x03\n" +
+	"\fkey_managers\x18\x01 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefB\x04\xe0\xb5\x18\x02R\vkeyManagers\"\xda\x03\n" +
 	"\tOperation\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -1892,7 +1900,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	" \x01(\bR\tusersOnly\x12A\n" +
 	"\x10rate_per_address\x18\v \x01(\v2\x17.keyraft.state.v1.LimitR\x0eratePerAddress\x12\"\n" +
 	"\fno_websocket\x18\xdc\x01 \x01(\bR\vnoWebsocket\x12$\n" +
-	"\rwithout_slash\x18\xdd\x01 \x01(\bR\fwithoutSlash\"\"\n" +
+	"\rwithout_slash\x18\xdd\x01 \x01(\bR\fwithoutSlash\x12$\n" +
+	"\rbeyond_budget\x18\xc0\x02 \x01(\bR\fbeyondBudget\"\"\n" +
 	"\bScopeSet\x12\x16\n" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"a\n" +
 	"\tAPIImport\x12\x1a\n" +

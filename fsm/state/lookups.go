@@ -98,7 +98,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 		add(ForeignKeysByScope, r.foreignScopes()...)
 	case *APIKey:
 		add(APIKeysByScope, r.GetScopes()...)
-		add(APIKeysByAPI, r.GetApis()...)
+		add(APIKeysByAPI, r.OnlyAPIs()...)
 	case *Subscription:
 		id = r.Name()
 		add(SubscriptionsByRole, ifSet(r.GetRole())...)

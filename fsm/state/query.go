@@ -263,6 +263,7 @@ func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*A
 	}
 
 	applicationField, apisField := fieldNumber(&APIKey{}, "application"), fieldNumber(&APIKey{}, "apis")
+	successorsField := fieldNumber(&APIKey{}, "successors")
 	forAPI := func(row []byte) bool {
 		owner, rest := cutField(row, applicationField)
 		name, rest := cutField(rest, apisField)
@@ -270,7 +271,9 @@ func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*A
 			return record != nil && record.IsOpen() || v.SubscriptionRule(tenant, api, subscription.OfApplication("", string(owner))) != nil
 		}
 		for name != nil && string(name) != api {
-			name, rest = cutField(rest, apisField)
+			if name, rest = cutField(rest, apisField); name == nil {
+				name, rest = cutField(rest, successorsField)
+			}
 		}
 		return name != nil
 	}

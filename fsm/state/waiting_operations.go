@@ -10,7 +10,7 @@ func (a *API) operationsWait(written []*Operation, hasCredential bool) bool {
 	before, after := indexOperations(a.GetOperations()), indexOperations(written)
 	scopes := a.AllScopes()
 	needsNewScope := func(o *Operation) bool { return hasScopeBeyond(o.allScopes(), scopes) }
-	if slices.ContainsFunc(written, needsNewScope) || mayMakePublic(before, after) {
+	if slices.ContainsFunc(written, needsNewScope) || mayMakePublic(before, after) || mayPassBudget(before, after) {
 		return true
 	}
 
@@ -56,6 +56,14 @@ func mayMakePublic(before, after operationIndex) bool {
 		return was.GetPath() != "" && isGuard && (next == nil || next.GetWithoutSlash() && !was.GetWithoutSlash())
 	}
 	return after.has((*Operation).isPublic) && before.has(dropsGuard)
+}
+
+// mayPassBudget reports whether a request may be beyond the budget by the list after, but not by the list before. As with a public
+// operation, a marked one may get the requests of any that is dropped.
+func mayPassBudget(before, after operationIndex) bool {
+	gainsMark := func(o *Operation) bool { return o.GetBeyondBudget() && !before.find(o.Key()).GetBeyondBudget() }
+	isDropped := func(was *Operation) bool { return !was.GetBeyondBudget() && after.find(was.Key()) == nil }
+	return after.has(gainsMark) || after.has((*Operation).GetBeyondBudget) && before.has(isDropped)
 }
 
 // mayOpen reports whether the list after may let a request through that one of the closed operations of the list before refuses.

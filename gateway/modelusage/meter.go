@@ -38,6 +38,7 @@ type Meter struct {
 	isAnswered, isFinished bool
 	hasText, hasError      bool
 	stated                 usage
+	ofTools                plans.Tokens // stated beside that
 	charged                plans.Tokens // of the stated ones
 	text, pieces           int64        // bytes and events of the text that no usage has covered
 }
@@ -94,6 +95,10 @@ func (m *Meter) note(found document) {
 		m.text = m.text + found.text
 		m.pieces = m.pieces + 1
 	}
+	if found.ofTools.Total() > m.ofTools.Total() { // later events repeat it
+		m.ofTools = found.ofTools
+		defer m.chargeStated()
+	}
 	if found.usage == nil {
 		return
 	}
@@ -109,7 +114,7 @@ func (m *Meter) note(found document) {
 
 // chargeStated charges what the stated usage has grown by. Nothing is given back if one kind shrinks, so the others get less.
 func (m *Meter) chargeStated() {
-	stated := m.stated.tokens()
+	stated := m.stated.tokens().Plus(m.ofTools)
 	left := stated.Total() - m.charged.Total()
 	if left <= 0 {
 		return
@@ -145,11 +150,11 @@ func (m *Meter) estimateRest(isCut bool) (rest plans.Tokens) {
 	sentAt := m.sentAt.Load()
 	abandoned := isCut && sentAt != nil
 	failed := !m.isAnswered && !abandoned || m.hasError && !m.hasText
-	if m.request.endpoint == Other || failed || m.stated.isOnlyTotal() {
+	if !m.request.endpoint.IsRead() || failed || m.stated.isOnlyTotal() {
 		return rest
 	}
 
-	if m.charged.Input+m.charged.Cached == 0 {
+	if stated := m.stated.tokens(); stated.Input+stated.Cached == 0 {
 		rest.Input = m.request.input
 	}
 
@@ -181,7 +186,7 @@ func (b *wholeBody) Read(into []byte) (int, error) {
 	}
 	// The usage covers the whole answer, also text that follows it.
 	found := b.scanner.found
-	if b.scanner.found = (document{}); b.meter.stated.output() > 0 {
+	if b.scanner.found = (document{ofTools: found.ofTools}); b.meter.stated.output() > 0 {
 		found.text = 0
 	}
 	if b.meter.note(found); err == io.EOF {

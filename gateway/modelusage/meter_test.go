@@ -104,6 +104,16 @@ func TestAnswersAreCharged(t *testing.T) {
 		"response": {
 			Responses, `{"error":null,"usage":{"input_tokens":56,"output_tokens":2,"input_tokens_details":{"cached_tokens":55}}}`, bill{58, 0},
 		},
+		"declined attempt": {Messages, `{"usage":{"input_tokens":400,"output_tokens":100,"iterations":[
+			{"type":"message","input_tokens":3900,"output_tokens":100},{"type":"fallback_message","input_tokens":400,"output_tokens":100}]}}`,
+			bill{4500, 0}},
+		"image tool": {Responses, `{"tool_usage":{"image_gen":{"input_tokens":1000,"output_tokens":3000,"total_tokens":4000},
+			"web_search":{"num_requests":2}},"usage":{"input_tokens":400,"output_tokens":100}}`, bill{4500, 0}},
+		"drawings": {Responses, `{"output":[{"svg_usage":{"input_tokens":10,"output_tokens":20}},{"svg_usage":{"total_tokens":40}}],
+			"metadata":{"a":{"svg_usage":{"total_tokens":9}}},"usage":{"input_tokens":5,"output_tokens":2}}`, bill{77, 0}},
+		"tools in a stream": {Responses, `data: {"item":{"svg_usage":{"total_tokens":30}}}` + "\n\n" + strings.Repeat(
+			`data: {"response":{"output":[{"svg_usage":{"total_tokens":30}}],"usage":{"input_tokens":5,"output_tokens":2},`+
+				`"tool_usage":{"image_gen":{"output_tokens":100}}}}`+"\n\n", 2), bill{137, 0}},
 		"embeddings":                 {Embeddings, `{"data":[{"embedding":[0.1]}],"usage":{"prompt_tokens":15,"total_tokens":15}}`, bill{15, 0}},
 		"embeddings with a total":    {Embeddings, `{"usage":{"total_tokens":15}}`, bill{15, 0}},
 		"embeddings without a usage": {Embeddings, `{"data":[{"embedding":"AAAAAAAA"}]}`, bill{0, 10}},

@@ -8,16 +8,24 @@ import (
 	"mime"
 	"mime/multipart"
 	"regexp"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/keyraft/keyraft/internal/plans"
 )
 
-const unclearModel = "the body does not clearly name one model; give model once, in lower case, and as a name"
+const (
+	noModel        = "the body names no model; add the member model"
+	unclearModel   = "the body does not clearly name one model; give model once, in lower case, and as a name"
+	unclearHelpers = "the body does not clearly name the model of a fallback or a tool; list each, and give its model once"
+)
 
 // encodedName matches the parameter name in the form of RFC 2231, which only some parsers of forms read.
 var encodedName = regexp.MustCompile(`(?i);\s*name\*`)
 
-// ReadOther reads the body of a call to Other for its model. It may name none, since the path may choose, or no model may be involved.
+// ReadOther reads the body of a call to any other endpoint than those of ReadRequest for its model. It may name none, since
+// the path may choose, or no model may be involved.
 func ReadOther(contentType string, body []byte) (r Request) {
 	if members, ok := splitObject(body); ok {
 		r.readModel(members)
@@ -41,6 +49,41 @@ func (r *Request) readModel(members []member) {
 			_ = json.Unmarshal(m.value, &name) // anything but a string is no name
 		}
 		r.noteModel(name, m.isExact)
+	}
+}
+
+// readHelpers takes the models from a list of fallbacks or tools, such as Anthropic's advisor or OpenAI's image generation.
+func (r *Request) readHelpers(list member) {
+	mustName := list.name == "fallbacks"
+	d := jsontext.NewDecoder(bytes.NewBuffer(list.value), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if first, _ := d.ReadToken(); first.Kind() != '[' {
+		if mustName && first.Kind() != 'n' {
+			r.ModelProblem = unclearHelpers
+		}
+		return
+	}
+
+	for d.PeekKind() != ']' {
+		item, err := d.ReadValue()
+		if err != nil { // splitObject has checked the syntax
+			return
+		}
+
+		var helper Request
+		members, ok := splitObject(item)
+		helper.readModel(slices.DeleteFunc(members, func(m member) bool { return string(m.value) == "null" }))
+		if !ok && item.Kind() == '"' && mustName { // LiteLLM lists names
+			helper.readModel([]member{{name: "model", isExact: true, value: item}})
+		}
+
+		isUnread := !ok && item.Kind() == '{' || len(r.Helpers) == maxMembers
+		if isUnread || helper.ModelProblem != "" || mustName && helper.Model == "" {
+			r.ModelProblem = unclearHelpers
+			return
+		}
+		if helper.Model != "" {
+			r.Helpers = append(r.Helpers, helper.Model)
+		}
 	}
 }
 

@@ -13,47 +13,15 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Endpoint is the kind of a model call.
-type Endpoint int
-
-// The endpoints. A call to Other is charged only what its answer states.
-const (
-	Other       Endpoint = iota
-	Completions          // with or without chat
-	Responses
-	Messages
-	Embeddings
-)
-
-// FindEndpoint returns the endpoint of a decoded path, by its last segment as a lenient server reads it.
-func FindEndpoint(path string) Endpoint {
-	last := ""
-	for segment := range strings.SplitSeq(path, "/") {
-		segment, _, _ = strings.Cut(segment, ";")
-		if segment = strings.TrimSpace(segment); segment != "" {
-			last = segment
-		}
-	}
-	switch strings.ToLower(last) {
-	case "completions":
-		return Completions
-	case "responses":
-		return Responses
-	case "messages":
-		return Messages
-	case "embeddings":
-		return Embeddings
-	}
-	return Other
-}
-
 // Request holds what a Meter must know of a call. The zero value stands for a call to Other.
 type Request struct {
 	// Problem says why the cost of the call cannot be known, and what the caller should send instead. It is empty for most calls, and
 	// never quotes the request.
 	Problem string
-	// Model is the model that the body names, or "".
+	// Model is the model that the call names, or "".
 	Model string
+	// Helpers are the further models that it names, such as fallbacks and those of its tools.
+	Helpers []string
 	// ModelProblem is like Problem, for a call of which servers could differ on the model.
 	ModelProblem string
 	// OnlyAddsOptions means that the changed body differs from the caller's only in having stream_options.
@@ -78,7 +46,7 @@ type member struct {
 	text    []byte // the name and the value
 }
 
-// ReadRequest reads the body of a call to an endpoint other than Other. For a stream of completions, changed is a body that asks for the
+// ReadRequest reads the body of a call to an endpoint that IsRead. For a stream of completions, changed is a body that asks for the
 // usage, and must be sent instead. Otherwise it is nil. The Request does not refer to the body.
 func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 	r = Request{endpoint: endpoint, input: estimateInput(body)}
@@ -91,7 +59,7 @@ func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 
 	r.readModel(members)
 	if r.Model == "" && r.ModelProblem == "" { // the server would choose one
-		r.ModelProblem = "the body names no model; add the member model"
+		r.ModelProblem = noModel
 	}
 
 	streaming := false
@@ -110,6 +78,8 @@ func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 			if hasSeveralPrompts(m.value) {
 				r.Problem = "the call has several prompts; make one call for each"
 			}
+		case "fallbacks", "tools":
+			r.readHelpers(m)
 		case "background":
 			if value := string(m.value); value != "false" && value != "null" {
 				r.Problem = "the call would run in the background; leave that out, and stream the answer"

@@ -12,7 +12,10 @@ func TestEndpointIsFoundInAnySpelling(t *testing.T) {
 	for path, want := range map[string]Endpoint{
 		"/v1/chat/completions": Completions, "/openai/deployments/a/Completions//": Completions, "/v1/completions;a=b": Completions,
 		"/v1/responses": Responses, "/v1/messages": Messages, "/v1/embeddings": Embeddings,
-		"/v1/messages/count_tokens": Other, "/v1/files": Other, "/": Other,
+		"/v1/responses/compact": Responses, "/threads/v1/messages": Messages, "/deployments/runs/embeddings": Embeddings,
+		"/v1/messages/count_tokens": TokenCount, "/v1/responses/input_tokens": TokenCount,
+		"/v1/chat/completions/c1": Stored, "/v1/threads/t1/messages": Stored, "/v1/responses/r1/cancel": Stored, "/v1/threads/t/runs/r": Stored,
+		"/v1/threads/t1/runs": Other, "/v1/images/generations": Other, "/v1/files": Other, "/": Other,
 	} {
 		assert.Equal(t, want, FindEndpoint(path), path)
 	}
@@ -111,6 +114,31 @@ func TestBodyMustNameOneModelClearly(t *testing.T) {
 	r, _ := ReadRequest(Completions, []byte(`{}`))
 	assert.Contains(t, r.ModelProblem, "names no model")
 	assert.Zero(t, ReadOther("", []byte(`{}`)), "the path may choose")
+}
+
+func TestEveryModelOfACallIsFound(t *testing.T) {
+	for _, tt := range []struct{ base, rest, body, want string }{
+		{"/az", "/openai/deployments/large/chat/completions", `{}`, "large"},
+		{"/az", "/openai/Deployments;a//large/embeddings", `{"model":"small"}`, "large small"},
+		{"/openai/deployments", "/org/large/chat/completions", `{}`, "org/large"},
+		{"/openai/deployments/fixed", "/v1/chat/completions", `{"model":"small"}`, "small"},
+		{"/models", "/chat/completions", `{"model":"small"}`, "small"},
+		{"", "/v1beta/models/large:generateContent", `{}`, "large"},
+		{"", "/model/vendor.large-v1:0/invoke-with-response-stream", `{}`, "vendor.large-v1:0"},
+		{"", "/v1/messages", `{"model":"small","fallbacks":[{"model":"large"},"huge"]}`, "small large huge"},
+		{"", "/v1/messages", `{"model":"small","fallbacks":null,"tools":[{"name":"a"},{"model":null},{"model":"large"}]}`, "small large"},
+		{"", "/v1/messages", `{"model":"small","tools":[{"input_schema":{"model":"car"}}]}`, "small"},
+	} {
+		r, _ := ReadRequest(Messages, []byte(tt.body))
+		r.ReadPath(tt.base, tt.rest)
+		assert.Equal(t, tt.want, strings.Join(append([]string{r.Model}, r.Helpers...), " "), tt)
+		assert.Empty(t, r.ModelProblem, tt)
+	}
+
+	for _, helpers := range []string{`"fallbacks":"default"`, `"fallbacks":[{}]`, `"tools":[{"model":"small","model":"large"}]`} {
+		r, _ := ReadRequest(Messages, []byte(`{"model":"small",`+helpers+`}`))
+		assert.Equal(t, unclearHelpers, r.ModelProblem, helpers)
+	}
 }
 
 const formType = "multipart/form-data; boundary=b"

@@ -1,6 +1,10 @@
 package modelusage
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"github.com/keyraft/keyraft/internal/plans"
+)
 
 const (
 	maxName  = 24       // bytes of a member's name that are compared
@@ -9,10 +13,11 @@ const (
 
 // document is what a scanner has found in one JSON text: a whole answer, or one event of a stream.
 type document struct {
-	usage     *usage // nil if it has none
-	isOpening bool   // the usage is that of Anthropic's first event, whose figures a later one may take back
-	text      int64  // bytes that the model has written
-	hasChoice bool   // it begins or ends an answer
+	usage     *usage       // nil if it has none
+	isOpening bool         // the usage is that of Anthropic's first event, whose figures a later one may take back
+	ofTools   plans.Tokens // all so far that it states beside its usage
+	text      int64        // bytes that the model has written
+	hasChoice bool         // it begins or ends an answer
 	hasError  bool
 }
 
@@ -26,7 +31,9 @@ type scanner struct {
 	isValue           bool // a colon has come last
 	current           word // the last string
 	name, top         word // of the current member, and of the outermost one around it
+	second            word // of the member around it that is next to the outermost
 	usage             []byte
+	usageName         word
 	usageDepth        int // 0 outside the usage
 }
 
@@ -54,6 +61,9 @@ func (s *scanner) scan(data []byte) {
 			s.isValue = true
 			if s.depth == 1 {
 				s.top = s.name
+			}
+			if s.depth == 2 {
+				s.second = s.name
 			}
 		case c == ',':
 			s.isValue = false
@@ -99,17 +109,19 @@ func (s *scanner) noteString() {
 	}
 }
 
-// open looks for the usage only where the server writes it. Deeper down, the caller or the model could have chosen that name.
+// open looks for the usage only where the server writes it. Elsewhere, the caller or the model could have chosen that name.
 func (s *scanner) open(c byte) {
-	top := s.top.bytes()
-	fromServer := s.depth == 1 || s.depth == 2 && (string(top) == "message" || string(top) == "response")
+	top := string(s.top.bytes())
+	fromServer := s.depth == 1 || s.depth == 2 && (top == "message" || top == "response")
+	inOutput := s.depth == 3 && top == "output" || s.depth == 4 && top == "response" && string(s.second.bytes()) == "output"
 	s.depth++
-	if c == '{' && s.isValue && fromServer {
-		switch string(s.name.bytes()) {
-		case "usage":
+	if c == '{' && s.isValue {
+		switch name := string(s.name.bytes()); {
+		case fromServer && (name == "usage" || name == "tool_usage"), (fromServer || inOutput) && name == "svg_usage":
 			s.usage = append(s.usage[:0], c)
+			s.usageName = s.name
 			s.usageDepth = s.depth
-		case "error":
+		case fromServer && name == "error":
 			s.found.hasError = true
 		}
 	}
@@ -119,9 +131,27 @@ func (s *scanner) open(c byte) {
 func (s *scanner) close() {
 	if s.usageDepth > 0 && s.depth == s.usageDepth {
 		s.usageDepth = 0
-		s.found.usage = &usage{}
-		s.found.isOpening = string(s.top.bytes()) == "message"
-		_ = json.Unmarshal(s.usage, s.found.usage) // a figure that cannot be read stays unknown
+		s.readUsage()
 	}
 	s.depth = max(s.depth-1, 0)
+}
+
+// readUsage takes the object that has just ended. A figure that cannot be read stays unknown.
+func (s *scanner) readUsage() {
+	switch string(s.usageName.bytes()) {
+	case "usage":
+		s.found.usage = &usage{}
+		s.found.isOpening = string(s.top.bytes()) == "message"
+		_ = json.Unmarshal(s.usage, s.found.usage)
+	case "tool_usage":
+		var tools map[string]usage
+		_ = json.Unmarshal(s.usage, &tools)
+		for _, tool := range tools {
+			s.found.ofTools = s.found.ofTools.Plus(tool.tokens())
+		}
+	default:
+		var drawing usage
+		_ = json.Unmarshal(s.usage, &drawing)
+		s.found.ofTools = s.found.ofTools.Plus(drawing.tokens())
+	}
 }

@@ -22,9 +22,10 @@ type usage struct {
 	PromptDetails inputDetails `json:"prompt_tokens_details"`
 	InputDetails  inputDetails `json:"input_tokens_details"`
 	CacheHits     uint32       `json:"prompt_cache_hit_tokens"` // DeepSeek
+	CachedPart    uint32       `json:"cached_tokens"`           // of OpenAI's image tool
 
 	Type string `json:"type"` // of an iteration
-	// Iterations are Anthropic's. Those of a compaction or an advisor are not in the other figures.
+	// Iterations are Anthropic's. The other figures leave out those of a compaction, an advisor, and a model that has declined.
 	Iterations []usage `json:"iterations"`
 }
 
@@ -49,6 +50,7 @@ func (u *usage) update(later *usage) {
 	u.PromptDetails = cmp.Or(later.PromptDetails, u.PromptDetails)
 	u.InputDetails = cmp.Or(later.InputDetails, u.InputDetails)
 	u.CacheHits = cmp.Or(later.CacheHits, u.CacheHits)
+	u.CachedPart = cmp.Or(later.CachedPart, u.CachedPart)
 
 	if len(later.Iterations) > 0 {
 		u.Iterations = later.Iterations
@@ -79,16 +81,23 @@ func (u *usage) tokens() plans.Tokens {
 	}
 
 	input := u.input()
-	cached := max(valueOf(u.CacheRead), int64(max(u.PromptDetails.Cached, u.InputDetails.Cached, u.CacheHits)))
+	cached := max(valueOf(u.CacheRead), int64(max(u.PromptDetails.Cached, u.InputDetails.Cached, u.CacheHits, u.CachedPart)))
 	cached = min(cached, input)
 	output := max(u.output(), int64(u.Total)-input) // some servers have a model's reasoning only in their total
 	written := max(valueOf(u.CacheWrite), int64(max(u.PromptDetails.CacheWrite, u.InputDetails.CacheWrite)))
 	all := plans.Tokens{Input: input - cached, Output: output, Cached: cached, CacheWrite: min(written, input-cached)}
 
+	var attempts, further plans.Tokens
 	for i := range u.Iterations {
-		if step := &u.Iterations[i]; step.Type == "compaction" || step.Type == "advisor_message" {
-			all = all.Plus(step.tokens())
+		switch step := &u.Iterations[i]; step.Type {
+		case "message", "fallback_message":
+			attempts = attempts.Plus(step.tokens())
+		default:
+			further = further.Plus(step.tokens())
 		}
 	}
-	return all
+	if attempts.Total() > all.Total() {
+		all = attempts
+	}
+	return all.Plus(further)
 }

@@ -265,6 +265,9 @@ func operationsAsTexts(s *state.API, namesWebSockets bool) map[string]string {
 		if o.GetWithoutSlash() {
 			texts[name] += " (without a final slash)"
 		}
+		if o.GetBeyondBudget() {
+			texts[name] += " (beyond the budget of model tokens)"
+		}
 	}
 	return texts
 }

@@ -298,6 +298,9 @@ func (x *apiImport) planAPI() error {
 
 	merged := apiimport.Merge(in)
 	body.setDefinition(merged.Definition)
+	if following := body.findFollowingAddress(x.old); following != "" && x.in.Address == "" {
+		merged.Changes = append(merged.Changes, setChosen("address", &body.Address, &following)...)
+	}
 	body.dropImpliedPartners(*cmp.Or(x.in.Subscription, &body.Subscription))
 	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes), x.chooseOpenTo(&body),
 		setChosen("any_audience", &body.AnyAudience, x.in.AnyAudience),
@@ -551,6 +554,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 		d.Operations = append(d.Operations, match.Operation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
 			RatePerAddress: storeLimit(r.RatePerAddress).Rule(), NoWebSocket: r.WebSocket == nil, WithoutSlash: r.WithoutSlash,
+			BeyondBudget: r.BeyondBudget,
 		})
 	}
 	return d
@@ -592,7 +596,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	for _, r := range d.Operations {
 		operation := apiOperation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
-			WebSocket: b.showPermission(r.NoWebSocket || !r.Public), WithoutSlash: r.WithoutSlash,
+			WebSocket: b.showPermission(r.NoWebSocket || !r.Public), WithoutSlash: r.WithoutSlash, BeyondBudget: r.BeyondBudget,
 		}
 		if r.RatePerAddress.IsSet() {
 			operation.RatePerAddress = &r.RatePerAddress

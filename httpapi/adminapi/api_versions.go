@@ -109,13 +109,8 @@ func planNextVersion(v *state.View, earlier *state.API, sent access.Document) (a
 		body.Context = "" // it follows the new address
 	}
 
-	before := earlier.ExpandedContext()
-	after := (&state.API{Context: body.Context, Version: body.Version}).ExpandedContext()
-	if host, hasContext := strings.CutSuffix(strings.TrimSuffix(body.Address, "/"), before); hasContext && body.Address != "" {
-		body.Address = host + after
-	} else {
-		body.Address = "" // the catalogue would send its callers to the earlier version
-	}
+	// An address that cannot follow is dropped, since the catalogue would send its callers to the earlier version.
+	body.Address = moveAddress(body.Address, earlier.ExpandedContext(), body.expandedContext())
 
 	copied, err := json.Marshal(body)
 	if err != nil {

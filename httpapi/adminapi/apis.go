@@ -77,6 +77,7 @@ type apiOperation struct {
 	RatePerAddress *plans.Limit `json:"rate_per_address,omitempty"`
 	WebSocket      *bool        `json:"websocket,omitempty"`
 	WithoutSlash   bool         `json:"without_slash,omitempty"`
+	BeyondBudget   bool         `json:"beyond_budget,omitempty"`
 
 	MCPMethod string `json:"mcp_method,omitempty"`
 	MCPName   string `json:"mcp_name,omitempty"`
@@ -86,7 +87,7 @@ type apiOperation struct {
 // apiCollection returns the APIs as the caller of one request reads and writes them.
 func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var before *state.API // the version that is replaced
-	var disables, dropsDocument, namesPartners bool
+	var disables, dropsDocument, namesPartners, namesAddress bool
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
 		updateQuery: []string{discardDraftParam},
@@ -94,6 +95,7 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			disables = string(sent["enabled"]) == "false"
 			dropsDocument = string(sent["openapi"]) == "null"
 			namesPartners = sent["partners"] != nil
+			namesAddress = sent["address"] != nil
 			return nil
 		},
 		row: func(v *state.View, tenant, name string) (row[apiBody], bool) {
@@ -112,6 +114,11 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			}
 			if !namesPartners && before.IsOpenUnnamed() && in.Subscription != state.Open { // see dropImpliedPartners
 				in.Partners = in.Partners && before.GetPartners()
+			}
+			if following := in.findFollowingAddress(r.ownVersion(before)); following != "" && namesAddress {
+				r.warnings = append(r.warnings, "address: it still has the former context; unless a proxy rewrites the path, set it to "+following)
+			} else if following != "" {
+				in.Address = following
 			}
 			if err := checkAPI(r, name, in); err != nil {
 				return err
@@ -257,7 +264,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	for _, x := range s.GetOperations() {
 		b.Operations = append(b.Operations, apiOperation{
 			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
-			showLimit(x.GetRatePerAddress()), b.showPermission(x.GetNoWebsocket() || !x.GetPublic()), x.GetWithoutSlash(),
+			showLimit(x.GetRatePerAddress()), b.showPermission(x.GetNoWebsocket() || !x.GetPublic()), x.GetWithoutSlash(), x.GetBeyondBudget(),
 			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
@@ -313,7 +320,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		s.Operations = append(s.Operations, &state.Operation{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
 			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly, RatePerAddress: storeLimit(x.RatePerAddress),
-			NoWebsocket: x.Public && b.storeRestriction(x.WebSocket), WithoutSlash: x.WithoutSlash,
+			NoWebsocket: x.Public && b.storeRestriction(x.WebSocket), WithoutSlash: x.WithoutSlash, BeyondBudget: x.BeyondBudget,
 		})
 	}
 	return s
@@ -373,7 +380,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := in.checkCatalogueSettings(); err != nil {
 		return err
 	}
-	if err := r.checkPlanSettings(old, &in.planSettings); err != nil {
+	// A new version has copied its default plan, which like a stored one gives way if it is no longer offered.
+	earlier := findPredecessor(r.view, &state.API{Tenant: r.tenant, Succeeds: in.Succeeds[:min(len(in.Succeeds), maxNameLength+1)]})
+	if err := r.checkPlanSettings(cmp.Or(old, earlier), &in.planSettings); err != nil {
 		return err
 	}
 	if err := r.checkKeyManagers(old, in); err != nil {
@@ -495,6 +504,10 @@ func (in *apiBody) checkOperations() error {
 		}
 		if x.WithoutSlash && x.Path != "/" {
 			return invalidField(field+".without_slash", "this is only for the path /; any other path differs from its twin with a slash already")
+		}
+
+		if x.BeyondBudget && x.isMCPRule() {
+			return invalidField(field+".beyond_budget", "an MCP rule calls no model; leave this out")
 		}
 
 		if x.isMCPRule() {

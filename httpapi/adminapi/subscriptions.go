@@ -322,7 +322,7 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 	defer cancel()
 	done, err := a.commitStop(ctx, c)
 	if errors.Is(err, command.Conflict) && s != nil {
-		return r.viewer().ExplainDeprecation(s.GetApi())
+		return r.viewer().ExplainDeprecation(s.GetApi(), r.now())
 	}
 	if err != nil || s == nil && timeout == 0 {
 		return httpapi.NoContentOr(r.RequestCtx, err)

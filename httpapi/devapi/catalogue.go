@@ -108,7 +108,7 @@ func (a *api) getCataloguePage(r *request) error {
 	if err != nil {
 		return err
 	}
-	page, err := catalogue.DescribeInFull(found)
+	page, err := catalogue.DescribeInFull(found, a.Callers.Now())
 	if err != nil {
 		return err
 	}

@@ -13,10 +13,6 @@ const (
 	kindDraftWaits = "draft_waits"
 )
 
-// maxWaitingPerHour limits the mails of each of these kinds that one API owner causes. It is below maxPerHour, so that she cannot use up
-// an administrator's limit.
-const maxWaitingPerHour = 2
-
 // newAPIAlert returns the alert for a write of an API, or nil.
 func (s *Service) newAPIAlert(v *state.View, c *command.PutAPI) *Alert {
 	next := c.GetApi()
@@ -51,5 +47,5 @@ func (s *Service) tellOfWaitingAPI(ctx context.Context, written *state.API) {
 	if api.GetUnconfirmed() {
 		notice.mail.kind = kindAPIWaits
 	}
-	s.queueNotice(notice, api.GetOwner(), maxWaitingPerHour)
+	s.queueNotice(notice, api.GetOwner())
 }

@@ -61,7 +61,7 @@ func (s *Service) tellSubscribersOf(ctx context.Context, api *state.API) error {
 	if err != nil {
 		return err
 	}
-	successor, err := v.SuccessorOf(api)
+	successor, err := v.NewestVersionOf(api, s.cfg.Now().Unix(), nil)
 	if err != nil {
 		return err
 	}

@@ -39,13 +39,23 @@ func mailboxOf(address string) string {
 // countOnNode counts one mail against this node's limits for the tenant, the user and the mailbox. It returns
 // ErrLimit and counts nothing if one of them is reached.
 func (s *Service) countOnNode(now time.Time, user *state.User, kind, to string) error {
+	return s.countAbout(now, user, kind, "", to)
+}
+
+// countAbout is countOnNode with limits for the user and the mailbox that hold for each topic, so that the mails about one thing do not
+// keep her from hearing of another.
+func (s *Service) countAbout(now time.Time, user *state.User, kind, topic, to string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now = now.Truncate(time.Hour) // the window then ends with the hour, like the limit of the cluster
 	limits := [...]struct {
 		key  string
 		most int
-	}{{kind, s.cfg.TenantLimit}, {kind + " for " + user.GetId(), maxPerHour}, {kind + " to " + mailboxOf(to), maxPerHour}}
+	}{
+		{kind, s.cfg.TenantLimit},
+		{kind + " for " + user.GetId() + " " + topic, maxPerHour},
+		{kind + " to " + mailboxOf(to) + " " + topic, maxPerHour},
+	}
 	for _, limit := range limits {
 		if s.hourly.Count(now, user.GetTenant(), limit.key) >= limit.most {
 			s.limited.Add(1)

@@ -81,15 +81,15 @@ func (s *Service) tellOfSubscription(ctx context.Context, a *Alert) {
 	case kindRequested:
 		mail.person = cmp.Or(asker.GetName(), asker.GetUsername(), after.GetRequester(), app.GetName())
 		notice := requestNotice{after.GetTenant(), api.GetOwner(), mail, "/subscriptions"}
-		s.queueNotice(notice, after.GetRequester(), maxRequestsPerHour)
+		s.queueNotice(notice, after.GetRequester())
 	case kindGranted, kindDeclined:
 		s.pointTo(v, asker, mail, "/applications/"+url.PathEscape(id))
 	}
 }
 
-// queueNotice passes a notice to tellApprovers, unless its author has caused most of this kind in this hour.
-func (s *Service) queueNotice(n requestNotice, author string, most int) {
-	if s.hourly.Add(s.cfg.Now().Truncate(time.Hour), n.tenant, n.mail.kind+" by "+author) > most {
+// queueNotice passes a notice to tellApprovers, unless its author has caused too many of this kind in this hour.
+func (s *Service) queueNotice(n requestNotice, author string) {
+	if s.hourly.Add(s.cfg.Now().Truncate(time.Hour), n.tenant, n.mail.kind+" by "+author) > maxRequestsPerHour {
 		s.limited.Add(1)
 		return
 	}
@@ -108,7 +108,7 @@ func (s *Service) pointTo(v *state.View, user *state.User, d draft, pages ...str
 		return
 	}
 	issuer, err := s.cfg.Issuer(v, user.GetTenant())
-	if err != nil || s.countOnNode(s.cfg.Now(), user, d.kind, user.GetEmail()) != nil {
+	if err != nil || s.countAbout(s.cfg.Now(), user, d.kind, d.api+" "+d.application, user.GetEmail()) != nil {
 		return
 	}
 

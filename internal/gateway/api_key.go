@@ -65,7 +65,7 @@ func (g *Gateway) decideAPIKey(r *Request) (*entry, *Refusal) {
 		return nil, newRefusal(UnknownAPI)
 	}
 	if u.api.HasEnded(u.now) && !u.isPreflight() {
-		refusal := newSunsetRefusal(v.keys.table, u.api)
+		refusal := newSunsetRefusal(v.keys.table, u.api, u.now)
 		if hash, ok := match.HashKeyOf(u.tenant, u.APIKey); ok && v.keys.apiKeys.find(hash.ID()).Matches(u.tenant, hash) {
 			refusal = refusal.withClient(u.tenant, hash.ID()) // so that the usage shows who still calls
 		}

@@ -57,12 +57,12 @@ func describeDeprecation(table *match.Table, api *match.API) *Deprecation {
 }
 
 // newSunsetRefusal returns the refusal of an API whose sunset has come.
-func newSunsetRefusal(table *match.Table, api *match.API) *Refusal {
+func newSunsetRefusal(table *match.Table, api *match.API, now time.Time) *Refusal {
 	refusal := newRefusal(APISunset)
 	refusal.Deprecation = describeDeprecation(table, api)
 	refusal.Message = describeSunset(api)
 
-	if next := table.SuccessorOf(api); next != nil {
+	if next := table.SuccessorOf(api, now); next != nil {
 		refusal.Message += "; use " + next.Name
 		if at := cmp.Or(next.Address, next.Context); at != "" {
 			refusal.Message += " at " + at

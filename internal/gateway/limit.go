@@ -21,7 +21,7 @@ const (
 // ModelNotAllowed is the reason for which a proxy refuses a call for a model that the caller's plan does not list.
 const ModelNotAllowed Reason = "model_not_allowed"
 
-// Uncountable is the reason for which a proxy refuses a model call whose tokens it could not take from the caller's budget.
+// Uncountable is the reason for which a proxy refuses a call that it could not hold to the caller's budget or list of models.
 const Uncountable Reason = "uncountable"
 
 // Limit describes one limit of a caller's plan, as far as this gateway knows its use. The zero value is no limit.
@@ -121,7 +121,8 @@ func (r Reason) Describe() string {
 	case ModelNotAllowed:
 		return "the call named no model that the plan lists; use one of those, or ask the API's developer for another plan"
 	case Uncountable:
-		return "the call's model tokens could not be counted; post one prompt for one answer in the format of OpenAI or Anthropic, and wait for it"
+		return "the plan's limits for models could not be enforced; post one prompt for one answer in the format of OpenAI or Anthropic, " +
+			"through the gateway's own proxy"
 	case Expired:
 		return "the access token or API key has expired; get a new one"
 	case Revoked:

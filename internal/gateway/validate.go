@@ -111,7 +111,7 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 		if outdated != "" { // the sunset may have been moved
 			return nil, newRefusal(outdated)
 		}
-		return g.findLateCaller(ctx, &u, v), newSunsetRefusal(v.keys.table, u.api)
+		return g.findLateCaller(ctx, &u, v), newSunsetRefusal(v.keys.table, u.api, u.now)
 	}
 
 	unknownAPI := r.API != "" && u.api == nil

@@ -183,7 +183,7 @@ type APIKeyUse struct {
 
 // CheckAPIKey decides whether the key k may be used for a request. A key stands for a client credentials token
 // of its application, so the rules for the built-in key manager apply too. CheckAPIKey ignores revocations. It
-// returns the key's scopes that count at the API. If the verdict is InsufficientScope, needs lists the required ones.
+// returns the key's scopes that count for the request. If the verdict is InsufficientScope, needs lists the required ones.
 func (t *Table) CheckAPIKey(k *APIKey, u APIKeyUse) (scope string, needs []string, v Verdict) {
 	caller := k.Caller()
 	if v = t.admitAPIKey(k, &caller, u); v != Allowed {
@@ -194,7 +194,27 @@ func (t *Table) CheckAPIKey(k *APIKey, u APIKeyUse) (scope string, needs []strin
 	}
 	scope = t.CountScopes(u.API, &caller)
 	needs, v = u.API.CheckScopes(scope, u.Request)
+	if v == Allowed && len(scope) > maxScopeHeader {
+		scope = u.API.keepScopesFor(scope, u.Request)
+	}
 	return scope, needs, v
+}
+
+// maxScopeHeader is how many bytes of an API key's scopes a backend gets in any case. Many servers take 8 KiB for all headers.
+const maxScopeHeader = 4 << 10
+
+// keepScopesFor returns those of the scopes that the rules for a request name, or all if it is not known which rules these are.
+func (a *API) keepScopesFor(scope string, r Request) string {
+	reached := a.listReached(r)
+	if a.MCP != nil || len(reached) == 0 {
+		return scope
+	}
+
+	named := slices.Clone(a.Scopes)
+	for _, operation := range reached {
+		named = append(append(named, operation.Scopes...), slices.Concat(operation.ScopeSets...)...)
+	}
+	return subscription.Keep(scope, func(name string) bool { return slices.Contains(named, name) })
 }
 
 func (t *Table) admitAPIKey(k *APIKey, caller *Caller, u APIKeyUse) Verdict {

@@ -1,8 +1,11 @@
 package match
 
 import (
+	"cmp"
 	"sync"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // Deprecation says that an API is being retired. Times are Unix seconds. The zero value is for an API that is not.
@@ -20,27 +23,30 @@ func (a *API) HasEnded(now time.Time) bool {
 // successorIndex is built when the first API of a table reaches its sunset.
 type successorIndex struct {
 	once      sync.Once
-	byEarlier map[key]*API
+	byEarlier map[key][]string
 }
 
-// SuccessorOf returns the enabled API that succeeds a, or nil. Of several, it returns the last by name. Do not modify the result.
-func (t *Table) SuccessorOf(a *API) *API {
+// SuccessorOf returns the newest later version of a that is enabled, has not ended and is not hidden, or nil. Do not modify the result.
+func (t *Table) SuccessorOf(a *API, now time.Time) *API {
 	if t.successors == nil {
 		return nil
 	}
 
 	t.successors.once.Do(func() {
-		found := map[key]*API{}
+		found := map[key][]string{}
 		for next := range t.EachAPI {
-			earlier := key{next.Tenant, next.Succeeds}
-			if next.Succeeds == "" || next.Disabled {
-				continue
-			}
-			if found[earlier] == nil || found[earlier].Name < next.Name {
-				found[earlier] = next
+			if earlier := (key{next.Tenant, cmp.Or(next.Succeeds, next.HiddenSucceeds)}); earlier.name != "" {
+				found[earlier] = append(found[earlier], next.Name)
 			}
 		}
 		t.successors.byEarlier = found
 	})
-	return t.successors.byEarlier[key{a.Tenant, a.Name}]
+
+	successors := func(name string) []string { return t.successors.byEarlier[key{a.Tenant, name}] }
+	isLive := func(name string) bool {
+		next, _ := t.apis.get(key{a.Tenant, name})
+		return next.Succeeds != "" && !next.Disabled && !next.HasEnded(now)
+	}
+	newest, _ := t.apis.get(key{a.Tenant, subscription.FindNewest(a.Name, successors, isLive)})
+	return newest
 }

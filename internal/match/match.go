@@ -83,6 +83,8 @@ type API struct {
 	Succeeds    string // the name of its earlier version, unless it is hidden from some developers
 	Deprecation Deprecation
 
+	HiddenSucceeds string // instead of Succeeds if it is hidden, so that a line of versions goes on behind it
+
 	Version string
 	Token   TokenSource
 	Backend Backend

@@ -24,6 +24,7 @@ type Operation struct {
 	RatePerAddress Rate // of a public operation; see FindRated
 	NoWebSocket    bool // of a public operation: a handshake is refused, with a token too
 	WithoutSlash   bool // of the path /: it stands for the context alone, and /* decides about the context with a final slash
+	BeyondBudget   bool // a caller whose plan limits tokens or models may send a body that is no model call
 }
 
 // closedOperation is reported as UnknownOperation. Unlike that verdict, it overrules what another reading of the request allows.
@@ -403,15 +404,21 @@ func (a *API) IsPublic(r Request) bool {
 	return v == Allowed
 }
 
-// ListsOperation reports whether r reaches only operations that the API lists without a * in their path.
-func (a *API) ListsOperation(r Request) bool {
-	if len(a.Operations) == 0 || r.URL == "" {
-		return false
-	}
+// IsBeyondBudget reports whether every operation that r may reach has that mark.
+func (a *API) IsBeyondBudget(r Request) bool {
+	reached := a.listReached(r)
+	return len(reached) > 0 && !slices.ContainsFunc(reached, func(found *Operation) bool { return !found.BeyondBudget })
+}
 
-	var reached []*Operation
-	_, v := a.routeTree().checkURL(caller{reached: &reached}, r)
-	return v == Allowed && !slices.ContainsFunc(reached, func(found *Operation) bool { return strings.Contains(found.Path, "*") })
+// listReached returns the operations that r may reach by any reading, or nil if there is a reading without one.
+func (a *API) listReached(r Request) (reached []*Operation) {
+	if len(a.Operations) == 0 || r.URL == "" {
+		return nil
+	}
+	if _, v := a.routeTree().checkURL(caller{reached: &reached}, r); v != Allowed {
+		return nil
+	}
+	return reached
 }
 
 // AllowsPreflight reports whether a CORS preflight for the URL of r may reach the API without a token. The

@@ -336,6 +336,9 @@ type APIKey struct {
 	Scopes     []string `json:"scopes"`
 	State      string   `json:"state"`
 
+	// Successors The later versions of `apis` at which it works too, because the application is subscribed to them
+	Successors []string `json:"successors,omitzero"`
+
 	// SuspendedBy Why it is suspended. The `application` is disabled; it has no group and its `owner` is disabled or deleted; the `tenant` allows no API keys; or all `apis` that it names refuse it
 	SuspendedBy string `json:"suspended_by,omitzero"`
 
@@ -521,6 +524,9 @@ type APIMembers struct {
 
 // APIOperation Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`. Only a public one can have a `rate_per_address`, which each gateway counts by itself
 type APIOperation struct {
+	// BeyondBudget If true, a caller whose plan limits tokens or models may send a body that the proxy does not read as a model call. Her budget may miss what that costs, so a developer's mark waits for an administrator
+	BeyondBudget *bool `json:"beyond_budget,omitzero"`
+
 	// Closed If true, every request is refused, even if a wider operation would allow it
 	Closed *bool `json:"closed,omitzero"`
 
@@ -598,7 +604,7 @@ type AccessChange struct {
 	// Operation The first operation that it loses or gains, unless that is the whole API
 	Operation string `json:"operation,omitzero"`
 
-	// OtherAPI With `path_taken`: the API whose context or backend lies at the path in `operation`
+	// OtherAPI With `path_taken`: the API whose context or backend lies at the path in `operation`. In `cannot_move`: the newest version
 	OtherAPI string `json:"other_api,omitzero"`
 
 	// Reason Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
@@ -622,6 +628,9 @@ type AccessChangeList struct {
 
 // AccessChanges The applications and clients that lose or gain an API. Users are not listed
 type AccessChanges struct {
+	// CannotMove If the write deprecates an API or moves its sunset, those of its callers whom its newest version would refuse
+	CannotMove AccessChangeList `json:"cannot_move,omitzero"`
+
 	// ClearedDefaults Those whose `default_audience` is cleared, because its last API is deleted. An item that names nobody stands for the tenant
 	ClearedDefaults AccessChangeList `json:"cleared_defaults,omitzero"`
 	Gains           AccessChangeList `json:"gains"`

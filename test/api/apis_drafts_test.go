@@ -151,6 +151,10 @@ func fieldEdits() []fieldEdit {
 			"operations", waits, object{"operations": []object{{"path": "/", "public": true}}},
 			object{"operations": []object{{"path": "/", "public": true, "without_slash": true}}},
 		},
+		{
+			"operations", waits, object{"operations": []object{{"path": "/files", "beyond_budget": true}}},
+			object{"operations": []object{{"path": "/files"}}},
+		},
 	}
 }
 

@@ -28,12 +28,13 @@ const (
 	chatAnswer   = `{"usage":{"prompt_tokens":900,"completion_tokens":100,"prompt_tokens_details":{"cached_tokens":600}}}`
 )
 
-// listOperations gives the API plain these operations, each as "METHOD /path" or "/path".
+// listOperations gives the API plain these operations, each as "METHOD /path" or "/path". One that ends in ! is beyond the budget.
 func (f *mcpFixture) listOperations(t *testing.T, operations ...string) {
 	var listed []object
 	for _, operation := range operations {
 		method, path, _ := strings.Cut(operation, "/")
-		listed = append(listed, object{"method": strings.TrimSpace(method), "path": "/" + path})
+		path, isMarked := strings.CutSuffix(path, "!")
+		listed = append(listed, object{"method": strings.TrimSpace(method), "path": "/" + path, "beyond_budget": isMarked})
 	}
 	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", object{"operations": listed})
 	f.revoke(t, f.issue("orders:read", mcp))
@@ -156,7 +157,7 @@ func TestPlanLimitsModelTokensAMinute(t *testing.T) {
 	})
 }
 
-func TestBudgetPassesABodyOnlyWhereItIsReadOrListed(t *testing.T) {
+func TestBudgetPassesABodyOnlyWhereItIsReadOrMarked(t *testing.T) {
 	t.Parallel()
 	f := newMCPFixture(t)
 	f.offerPlan(t, "plain", object{"model_tokens": perMonth(1e9)})
@@ -166,9 +167,10 @@ func TestBudgetPassesABodyOnlyWhereItIsReadOrListed(t *testing.T) {
 	assert.Contains(t, caller.Expect(400, "POST", gemini, `{}`).Body, "OpenAI-compatible path")
 	caller.Expect(200, "GET", "/plain/v1beta/models", nil)
 
-	f.listOperations(t, "/*", "POST /v1/*/rerank", "POST /v1/files", "POST /v1/files/{id}/parts")
+	f.listOperations(t, "/*", "POST /v1/batches", "POST /v1/files!", "POST /v1/files/{id}/parts!", "POST /v1/threads/{id}/messages")
 	for path, status := range map[string]int{
-		gemini: 400, "/plain/v1/a/rerank": 400, "/plain/v1/files/a": 400, "/plain/v1/files": 200, "/plain/v1/files/a/parts": 200, chatPath: 200,
+		gemini: 400, "/plain/v1/batches": 400, "/plain/v1/files/a": 400, "/plain/v1/files": 200, "/plain/v1/files/a/parts": 200, chatPath: 200,
+		"/plain/v1/threads/t1/messages": 400, "/plain/v1/messages/count_tokens": 200,
 	} {
 		caller.Expect(status, "POST", path, `{}`)
 	}
@@ -192,7 +194,14 @@ func TestPlanWithoutABudgetListsItsModels(t *testing.T) {
 		assert.Empty(t, refused.Header.Get("WWW-Authenticate"))
 	}
 	caller.Expect(403, "POST", "/plain/api/chat", `{"model":"large"}`)
-	caller.Expect(200, "POST", "/plain/v1beta/models/large:generateContent", `{}`)
+	caller.Expect(403, "POST", "/plain/v1/messages", `{"model":"small","fallbacks":[{"model":"large"}]}`)
+	caller.Expect(403, "POST", "/plain/openai/deployments/large/chat/completions", chatQuestion)
+	caller.Expect(200, "POST", "/plain/openai/deployments/small/chat/completions", `{}`)
+	caller.Expect(400, "POST", "/plain/v1/batches", `{}`)
+
+	f.listOperations(t, "/*!")
+	caller.Expect(403, "POST", "/plain/v1beta/models/large:generateContent", `{}`)
+	caller.Expect(200, "POST", "/plain/v1beta/models/small:generateContent", `{}`)
 	caller.Expect(426, "GET", "/plain/v1/responses", nil, "Connection", "Upgrade", "Upgrade", "websocket")
 
 	for model, status := range map[string]int{"whisper": 200, "large": 403} {
@@ -201,6 +210,40 @@ func TestPlanWithoutABudgetListsItsModels(t *testing.T) {
 		require.NoError(t, form.WriteField("model", model))
 		require.NoError(t, form.Close())
 		caller.Expect(status, "POST", "/plain/v1/audio/transcriptions", body.String(), "Content-Type", form.FormDataContentType())
+	}
+}
+
+func TestOnlyACallThatRunsAModelIsCharged(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t)
+	f.offerPlan(t, "plain", object{"model_tokens": perMonth(1e9)})
+	f.listOperations(t, "/*!")
+	f.serve(t, answerChat)
+	caller := f.callPlain(t)
+
+	for _, path := range []string{"chat/completions/c1", "threads/t1/messages", "responses/r1/cancel", "images/generations"} {
+		caller.Expect(200, "POST", "/plain/v1/"+path, chatQuestion)
+	}
+	f.acme.awaitUsage("/admin/v1/apis/plain", plans.Figures{Accepted: 4, ModelTokens: callCost})
+}
+
+func TestPlanForModelsIsRefusedBehindAnotherProxy(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t)
+	f.offerPlan(t, "plain", object{"quota": perMonth(100)})
+	token := "Bearer " + f.issue("other:use", mcp+"/plain")
+	ask := func(status int) Response {
+		forwarded := []string{"X-Forwarded-Method", "POST", "X-Forwarded-Uri", chatPath}
+		return f.at(t, "listen").As(token).Expect(status, "GET", "/validate?api=plain", nil, forwarded...)
+	}
+	ask(204)
+
+	for _, limits := range []object{{"model_tokens": perMonth(1500)}, {"model_tokens": nil, "models": []string{"small"}}} {
+		f.acme.Await(200, "PATCH", "/admin/v1/plans/for-plain", limits)
+		f.revoke(t, f.issue("orders:read", mcp))
+		assert.Regexp(t, "uncountable.*gateway's own proxy", ask(403).Body, limits)
+		f.at(t, "ext_authz_listen").As(token).Expect(403, "POST", chatPath, nil, "X-Keyraft-Api", "plain")
+		f.callPlain(t).Expect(200, "POST", chatPath, chatQuestion)
 	}
 }
 

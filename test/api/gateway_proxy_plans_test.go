@@ -189,7 +189,7 @@ func TestProxyChargesModelTokens(t *testing.T) {
 	caller := f.callPlain(t)
 	const question = `{"messages":["a private prompt"],"n":2,"stream":true}`
 	assert.Equal(t, fmt.Sprint(len(question)), caller.Expect(200, "POST", chatPath, question).Field("size"), "no plan has a budget")
-	f.listOperations(t, "POST /v1/rerank", "/*")
+	f.listOperations(t, "POST /v1/rerank!", "/*")
 	f.offerPlan(t, "plain", object{"model_tokens": perMonth(100)})
 
 	refused := caller.Expect(400, "POST", chatPath, question)

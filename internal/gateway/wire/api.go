@@ -35,6 +35,8 @@ type API struct {
 	Succeeds    string            `json:"succeeds,omitempty"` // unless it is hidden from some developers
 	Deprecation match.Deprecation `json:"deprecation,omitzero"`
 
+	HiddenSucceeds string `json:"hidden_succeeds,omitempty"` // instead of Succeeds if it is hidden
+
 	Token   match.TokenSource `json:"token,omitzero"`
 	Backend match.Backend     `json:"backend,omitzero"`
 	CORS    match.CORS        `json:"cors,omitzero"`
@@ -72,6 +74,7 @@ type Operation struct {
 	RatePerAddress match.Rate `json:"rate_per_address,omitzero"` // of a public operation
 	NoWebSocket    bool       `json:"no_websocket,omitempty"`    // likewise
 	WithoutSlash   bool       `json:"without_slash,omitempty"`   // of the path /: only the context alone
+	BeyondBudget   bool       `json:"beyond_budget,omitempty"`   // a caller with a plan for models may send any body
 }
 
 // KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.

@@ -58,7 +58,7 @@ func (a *API) BuildRules() *match.API {
 		Disabled: !a.Enabled || acceptsNobody || unsupported, Unsupported: unsupported,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation, CORS: a.CORS,
-		OpenTo: a.OpenTo, ChecksPreflights: a.ChecksPreflights, CreatedAt: a.CreatedAt,
+		OpenTo: a.OpenTo, ChecksPreflights: a.ChecksPreflights, CreatedAt: a.CreatedAt, HiddenSucceeds: a.HiddenSucceeds,
 	}
 	for _, r := range a.Operations {
 		out.Operations = append(out.Operations, match.Operation(r))
@@ -85,7 +85,7 @@ func DescribeAPI(a *match.API) API {
 		Address:     a.Address,
 		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation, CORS: a.CORS,
-		OpenTo: a.OpenTo, ChecksPreflights: a.ChecksPreflights, CreatedAt: a.CreatedAt,
+		OpenTo: a.OpenTo, ChecksPreflights: a.ChecksPreflights, CreatedAt: a.CreatedAt, HiddenSucceeds: a.HiddenSucceeds,
 	}
 	for _, r := range a.Operations {
 		out.Operations = append(out.Operations, Operation(r))

@@ -36,6 +36,16 @@ var lossReasons = map[string]string{
 	"tenant_changed":       "a setting of the tenant changes: ",
 }
 
+// obstacles has the reasons that read otherwise than in lossReasons if a caller cannot move to a new version.
+var obstacles = map[string]string{
+	"not_subscribed":      "it has no subscription there that covers its keys; add one with 'keyraft subscription create'",
+	"key_for_other_apis":  "an API key of it names only other APIs; subscribe it there, or make a new key",
+	"key_manager_refused": "that does not accept its key manager",
+	"api_keys_refused":    "that accepts no API keys",
+	"tokens_refused":      "that accepts no access tokens",
+	"operation_refused":   "it may not call ",
+}
+
 // DescribeAccess returns a line for each caller that loses or gains an API, without control characters. The zero value has none.
 func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 	for _, e := range changes.Loses.Items {
@@ -58,6 +68,14 @@ func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 	}
 	if rest := changes.ClearedDefaults.Count - len(changes.ClearedDefaults.Items); rest > 0 {
 		lines = append(lines, fmt.Sprintf("further default audiences that are cleared: %d", rest))
+	}
+
+	for _, e := range changes.CannotMove.Items {
+		reason := formatPath(cmp.Or(obstacles[e.Reason], lossReasons[e.Reason], e.Reason) + e.Operation)
+		lines = append(lines, fmt.Sprintf("%s cannot move from %s to %s: %s", nameCaller(e), nameAPI(e), formatValue(e.OtherAPI), reason))
+	}
+	if rest := changes.CannotMove.Count - len(changes.CannotMove.Items); rest > 0 {
+		lines = append(lines, fmt.Sprintf("further callers that cannot move: %d", rest))
 	}
 
 	if changes.Incomplete {

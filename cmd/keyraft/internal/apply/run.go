@@ -192,6 +192,9 @@ func (s *Step) buildPatch(changes []Change, send []*secretRef) object {
 	if allowsForm, ok := s.doc.spec["client_secret_post_allowed"]; ok && sendsMethod { // a method alone would reset it
 		members["client_secret_post_allowed"] = allowsForm
 	}
+	if address, ok := s.doc.spec["address"]; ok && s.kind.name == kindAPI && (members["context"] != nil || members["version"] != nil) {
+		members["address"] = address // or it would follow the context, and then differ from the file
+	}
 	patch, _ := buildBody(members, send, true).(object)
 	s.doc.addOpenAPIText(patch)
 	return patch

@@ -89,7 +89,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
-	f.StringArray("operation", nil, `"METHOD PATH=SCOPE,SCOPE": an operation that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (operations)`)
+	f.StringArray("operation", nil, `"METHOD PATH=SCOPE,SCOPE": an operation that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; "METHOD PATH beyond-budget" lets callers with a plan for models send it any body; may be repeated (operations)`)
 	f.StringArray("public", nil, `"METHOD PATH": an operation that needs no token; "METHOD PATH=5/min" also limits each network address; "GET PATH websocket" also takes WebSockets; may be repeated (operations)`)
 	f.StringArray("closed", nil, `"METHOD PATH": an operation that refuses every request; may be repeated (operations)`)
 	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": an operation that needs the token of a user; may be repeated (operations)`)

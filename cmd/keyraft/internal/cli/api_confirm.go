@@ -60,13 +60,27 @@ You can repeat it for any API. The exit code is 1 if something is left to do.`,
 		if err := api.reviewAccess(cmd.Context(), confirm, question); err != nil {
 			return err
 		}
-		return api.run(cmd.Context(), confirm, failIfSet("warnings", "the API is confirmed, but not all scopes or keys are ready"))
+		return api.run(cmd.Context(), confirm, asConfirmed(args[0]))
 	})
 	f := cmd.Flags()
 	f.StringSliceVar(&managers, "key-manager", nil, "key managers whose scopes to create; by default, all that it accepts and you administer (key_managers)")
 	f.BoolVar(&dryRun, "dry-run", false, "show what waits, and confirm nothing")
 	f.Int64Var(&generation, "generation", 0, "confirm only if the API is still as --dry-run has shown it with this number")
 	return cmd
+}
+
+// asConfirmed returns the view of a confirmation that has been made. What it has changed was shown before.
+func asConfirmed(name string) view {
+	return func(a *api, answer json.RawMessage) error {
+		var done admin.APIConfirmation
+		if err := json.Unmarshal(answer, &done); err != nil {
+			return fmt.Errorf("the response is not an API's confirmation: %w", err)
+		}
+		if err := a.printSummary(answer, "the API "+oneLine(name)+" is confirmed"); err != nil || len(done.Warnings) == 0 {
+			return err
+		}
+		return errors.New("not all scopes or keys are ready: " + oneLine(strings.Join(done.Warnings, "; ")))
+	}
 }
 
 func printConfirmation(a *api, answer json.RawMessage, text string, generation int64) error {

@@ -38,7 +38,7 @@ func TestAScriptDiscardsADraftOnlyWithYes(t *testing.T) {
 	root := startWatchedNode(t).newEnv(t)
 	ann := root.asUser("ann", "api-developer", "keyraft:apis")
 	ann.line(0, "api create orders --context /orders")
-	root.line(0, "api confirm orders")
+	assert.Equal(t, "the API orders is confirmed\n", root.line(0, "api confirm orders").out)
 
 	ann.line(0, "api update orders --context /moved")
 	root.line(1, "api update orders --address https://orders.example").says("discard the developer's draft, which changes context", "--yes")
@@ -86,6 +86,13 @@ func TestTheDryRunOfAConfirmationNamesWhoGainsTheAPI(t *testing.T) {
 	root.line(0, "api confirm v2 --dry-run").says(`application "Shop"`, `gains access to "v2"`)
 	ann.line(0, "api confirm v2 --dry-run").says("is new")
 	assert.Equal(t, true, root.object("api get v2")["unconfirmed"])
+}
+
+func TestKeyTypeTakesAnyCase(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.line(0, "application create Shop")
+	assert.Equal(t, "SANDBOX", root.object("application key create Shop --key-type sandbox")["key_type"])
 }
 
 func TestAPublicAPINeedsNoSubscribers(t *testing.T) {

@@ -19,7 +19,8 @@ func newAPIDeprecateCommand(kind resourceKind, dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "deprecate NAME", Short: "Announce that an API is being retired, and when",
 		Long: `Announce that an API is being retired. It takes no new subscribers, and tells its callers in
-headers, in the portal and by mail. From its sunset on, gateways answer 410. To take it back,
+headers, in the portal and by mail. From its sunset on, gateways answer 410. The command lists
+the callers whom the newest version would refuse; repeat it to see who is left. To take it back,
 run 'keyraft api update NAME --deprecated=false'.`,
 		Example: "  keyraft api deprecate orders\n  keyraft api deprecate orders --sunset 2030-01-31 --yes", Args: requireArgs("NAME"),
 	}

@@ -23,12 +23,16 @@ func parseOperations(cmd *cobra.Command) ([]map[string]any, error) {
 	for _, flag := range []string{"operation", usersOnlyFlag} {
 		for _, text := range valuesOf(cmd.Flag(flag)) {
 			at, scopes, hasScopes := strings.Cut(text, "=")
-			method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
+			at, isBeyondBudget := strings.CutSuffix(strings.TrimSpace(at), " beyond-budget")
+			method, path, ok := strings.Cut(at, " ")
 			if !ok || !strings.HasPrefix(path, "/") {
 				return nil, usage.Errorf("--%s %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", flag, text)
 			}
 
 			operation := newOperation(method, path, scopes)
+			if isBeyondBudget {
+				operation["beyond_budget"] = true
+			}
 			if flag == usersOnlyFlag && !hasScopes {
 				isSame := func(other map[string]any) bool { return identifyEntry(other).key == identifyEntry(operation).key }
 				if i := slices.IndexFunc(operations, isSame); i >= 0 {
@@ -58,8 +62,8 @@ func parseMarkedOperation(flag, text string) (map[string]any, error) {
 
 	operation := map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true}
 	for mark := range strings.FieldsSeq(marks) {
-		if mark != "websocket" && mark != "without-slash" {
-			return nil, usage.Errorf("--public %q has a word after its path that is neither websocket nor without-slash", text)
+		if !slices.Contains([]string{"websocket", "without-slash", "beyond-budget"}, mark) {
+			return nil, usage.Errorf("--public %q has a word after its path other than websocket, without-slash and beyond-budget", text)
 		}
 		operation[strings.ReplaceAll(mark, "-", "_")] = true
 	}

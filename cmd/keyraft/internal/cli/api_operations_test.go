@@ -68,3 +68,13 @@ func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {
 		"pass_token": true, "backend_audience": "urn:shop", "keep_host": true, "backend_timeout": 30.0,
 	})
 }
+
+func TestMarkingAnOperationBeyondTheBudgetKeepsItsScopes(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.run(0, "api", "create", "llm", "--operation", "POST /files=a", "--operation", "POST /images beyond-budget=a", "--create-missing")
+	e.run(0, "api", "update", "llm", "--operation", "POST /files beyond-budget")
+	assert.JSONEq(t, `[{"method":"POST","path":"/files","scopes":["a"],"beyond_budget":true},
+		{"method":"POST","path":"/images","scopes":["a"],"beyond_budget":true}]`,
+		apitest.ToJSON(e.Expect(200, "GET", "/admin/v1/apis/llm", nil).JSON["operations"]))
+}

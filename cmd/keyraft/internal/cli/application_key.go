@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -74,7 +75,7 @@ func (f *keyFlags) requestFields() (map[string]any, error) {
 	}
 	m := map[string]any{"grant_types": f.grants, "redirect_uris": f.redirects, "scopes": f.scopes, "additional_properties": fields}
 	if f.kind != "" {
-		m["key_type"] = f.kind
+		m["key_type"] = strings.ToUpper(f.kind)
 	}
 	if f.manager != "" {
 		m["key_manager"] = f.manager
@@ -155,7 +156,7 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 	managed := false
 	cmd := newCallCommand(dial, "map APPLICATION CLIENT", "Use an existing client at a key manager as a key", "key map Shop CLIENT --key-manager keycloak --secret-file secret.txt", asResult(""),
 		func(_ *cobra.Command, args []string) (admin.Operation, error) {
-			m := map[string]any{"key_type": f.kind, "consumer_key": args[1]}
+			m := map[string]any{"key_type": strings.ToUpper(f.kind), "consumer_key": args[1]}
 			if f.manager != "" {
 				m["key_manager"] = f.manager
 			}

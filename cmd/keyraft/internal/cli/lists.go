@@ -331,6 +331,12 @@ func keepConditions(old, entry any) any {
 		maps.Copy(conditions, named)
 		return before
 	}
+	namesRule := after["public"] != nil || after["scope_sets"] != nil || len(textsOf(after["scopes"])) > 0
+	if after["beyond_budget"] == true && !namesRule && before["closed"] == nil { // marking an operation must not drop its scopes
+		marked := maps.Clone(before)
+		marked["beyond_budget"] = true
+		return marked
+	}
 	if before["without_slash"] == true {
 		after["without_slash"] = true
 	}

@@ -178,6 +178,7 @@ func (m *Importer) ListAPIs(ctx context.Context) ([]API, error) {
 		Operations []struct {
 			match.Operation
 			WithoutSlash bool `json:"without_slash"`
+			BeyondBudget bool `json:"beyond_budget"`
 		}
 	}
 	listed, err := listAll[listedAPI](ctx, m, collectionOf(KindAPI), url.Values{})
@@ -186,6 +187,7 @@ func (m *Importer) ListAPIs(ctx context.Context) ([]API, error) {
 	for _, api := range listed {
 		for _, o := range api.Operations {
 			o.Operation.WithoutSlash = o.WithoutSlash
+			o.Operation.BeyondBudget = o.BeyondBudget
 			api.API.Operations = append(api.API.Operations, o.Operation)
 		}
 		apis = append(apis, api.API)

@@ -22,7 +22,7 @@ import { BinLink } from '../parts/bin'
 import { APIUsage, DeletedAPIUsage } from '../parts/calls'
 import { alternativesOf, entryPage } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
-import { Deprecate, DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
+import { Deprecate, DeprecatedBadge, OwnersDeprecationNotice } from '../parts/deprecation'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
@@ -230,7 +230,7 @@ const One = ({ id }: { id: string }) => {
       }
       notices={
         <>
-          <DeprecationNotice of={a} />
+          <OwnersDeprecationNotice of={a} />
           <Confirmation id={id} isOwner={owns(a)} />
         </>
       }
@@ -362,6 +362,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
       users_only: r.users_only ?? false,
       websocket: r.websocket ?? false,
       without_slash: r.without_slash ?? false,
+      beyond_budget: r.beyond_budget ?? false,
       ...rateOf(r.rate_per_address),
     })),
     ...originsOf(now),
@@ -402,6 +403,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
         users_only: false,
         websocket: false,
         without_slash: false,
+        beyond_budget: false,
         ...rateOf(),
       },
     ])
@@ -431,6 +433,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
       rate_per_address: rateBody(r),
       websocket: (r.public && r.websocket) || undefined,
       without_slash: (r.path === '/' && r.without_slash) || undefined,
+      beyond_budget: r.beyond_budget || undefined,
     })),
     ...originsOf(v),
     ...backendOf(v),
@@ -567,6 +570,14 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                       onChange={(e) => operation(i, { users_only: e.currentTarget.checked })}
                       pb={8}
                     />
+                    {(r.beyond_budget || (Boolean(now.plans?.length) && r.method !== 'GET' && !r.closed)) && (
+                      <Checkbox
+                        label={t('apis.beyond_budget')}
+                        checked={r.beyond_budget}
+                        onChange={(e) => operation(i, { beyond_budget: e.currentTarget.checked })}
+                        pb={8}
+                      />
+                    )}
                     {r.path === '/' && (
                       <Checkbox
                         label={t('apis.without_slash')}

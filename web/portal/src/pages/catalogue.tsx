@@ -215,8 +215,6 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
     developer &&
     takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
   )
-  const successor =
-    api.versions?.slice(api.versions.findIndex((v) => v.name === name) + 1).find((v) => !v.deprecated)?.name ?? api.successor
   return (
     <Page
       title={api.title ?? api.name}
@@ -240,7 +238,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
           <Versions of={api} current={name} />
         </Group>
       )}
-      <DeprecationNotice of={{ ...api, successor }} />
+      <DeprecationNotice of={api} />
       <Failure error={loading.error} />
       {loading.isLoading ? (
         <div className="reference" role="status" aria-label={t('common.loading')} />

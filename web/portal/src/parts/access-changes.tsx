@@ -20,9 +20,11 @@ const tryAny = async (...[method, path, o]: Args) => {
 /** tryCall takes the arguments of `call`. It changes nothing, and returns who would lose or gain an API by that write. */
 export const tryCall = tryAny as (method: Args[0], path: Args[1], o: object) => Promise<Changes>
 
-const isEmpty = (of: Changes) => !of.loses.count && !of.gains.count && !of.cleared_defaults && !of.incomplete
+const isEmpty = (of: Changes) => !of.loses.count && !of.gains.count && !of.cleared_defaults && !of.cannot_move && !of.incomplete
 
-const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' | 'gains' | 'cleared_defaults' }) => {
+const obstacles = ['not_subscribed', 'key_for_other_apis', 'operation_refused'] as const
+
+const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' | 'gains' | 'cleared_defaults' | 'cannot_move' }) => {
   const t = useText()
   if (!of.count) return null
   const nameOf = (e: Schemas['AccessChange']) => {
@@ -34,6 +36,7 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
   const detailOf = (e: Schemas['AccessChange']) => {
     const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting: e.setting ?? '', api: e.other_api ?? '' }
     if (kind === 'cleared_defaults') return e.audience
+    if (kind === 'cannot_move') return t(`changes.obstacle.${obstacles.find((o) => o === e.reason) ?? 'other'}`, values)
     if (e.reason) return t(`changes.${e.reason}`, values)
     return e.operation ? t('changes.gains_operation', values) : e.audience && t('changes.gains_audience', values)
   }
@@ -66,6 +69,7 @@ export const AccessChanges = ({ of }: { of: Changes }) => {
         <Callers of={of.loses} kind="loses" />
         <Callers of={of.gains} kind="gains" />
         {of.cleared_defaults && <Callers of={of.cleared_defaults} kind="cleared_defaults" />}
+        {of.cannot_move && <Callers of={of.cannot_move} kind="cannot_move" />}
         {of.incomplete && <Text size="sm">{t('changes.incomplete')}</Text>}
       </Stack>
     )
@@ -133,7 +137,7 @@ export const LossQuestion = () => {
 
       const changes = await tryCall(method as Args[0], path as Args[1], o)
       const body = <AccessChanges of={changes} />
-      if (changes.loses.count || changes.needs_confirmation) {
+      if (changes.loses.count || changes.needs_confirmation || changes.cannot_move) {
         if (!inDialogs.has(JSON.stringify(changes.loses)))
           await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
       } else if (changes.gains.count && o.asksAlways) {

@@ -81,7 +81,10 @@ export const APIKeys = ({ id }: { id: string }) => {
                   </>
                 ),
               },
-              { head: t('api_keys.apis'), cell: (k) => (k.apis.length > 0 ? refs('catalogue', k.apis) : t('api_keys.all_apis')) },
+              {
+                head: t('api_keys.apis'),
+                cell: (k) => (k.apis.length > 0 ? refs('catalogue', [...k.apis, ...(k.successors ?? [])]) : t('api_keys.all_apis')),
+              },
               { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
               { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },
               { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },

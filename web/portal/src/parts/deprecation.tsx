@@ -3,7 +3,7 @@ import { useState } from 'react'
 import { Link } from 'wouter'
 import { call } from '../api/client'
 import { moment, useText } from '../text/text'
-import { entryPage } from './catalogue'
+import { entryPage, useEntry } from './catalogue'
 import { useForm } from './form'
 import { idOf } from './mapping'
 import { Dialog, Failure, Submit, useAct } from './parts'
@@ -44,6 +44,12 @@ export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string 
       )}
     </Alert>
   )
+}
+
+/** OwnersDeprecationNotice is DeprecationNotice for a record of the admin API. The catalogue knows its successor. */
+export const OwnersDeprecationNotice = ({ of }: { of: Retiring & { name: string } }) => {
+  const entry = useEntry(of.deprecated ? of.name : null).data
+  return <DeprecationNotice of={{ ...of, successor: entry?.successor }} />
 }
 
 /** Deprecate is the button with which an API's owner deprecates it, moves its sunset, or takes both back. */

@@ -498,6 +498,7 @@ export const de: Record<string, string> = {
   'apis.pass_preflights': 'Preflights hinter einem anderen Proxy durchlassen',
   'apis.pass_preflights_help': 'Jeder kann einen senden, also muss das Backend auf OPTIONS ohne Daten antworten.',
   'apis.websocket': 'Auch WebSockets',
+  'apis.beyond_budget': 'Außerhalb des Budgets für Modell-Tokens',
   'apis.without_slash': 'Ohne Schrägstrich am Ende',
   'apis.confirm_help': 'Prüfen Sie, dass die Backends dem Entwickler gehören und dass die Namen nichts anderes bedeuten.',
   'apis.confirm_there': 'Jeder Abonnent bekommt die Audiences und Scopes auch bei {names}.',

@@ -493,6 +493,7 @@ export const en = {
   'apis.pass_preflights': 'Let preflights pass behind another proxy',
   'apis.pass_preflights_help': 'Anybody can send one, so the backend must answer OPTIONS without data.',
   'apis.websocket': 'WebSockets too',
+  'apis.beyond_budget': 'Beyond the budget of model tokens',
   'apis.without_slash': 'Without a final slash',
   'apis.confirm_help': 'Check that the backends are the developer’s own, and that the names mean nothing else.',
   'apis.confirm_there': 'Every subscriber also gets the audiences and scopes at {names}.',

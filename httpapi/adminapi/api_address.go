@@ -1,0 +1,32 @@
+package adminapi
+
+import (
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func (b *apiBody) expandedContext() string {
+	return (&state.API{Context: b.Context, Version: b.Version}).ExpandedContext()
+}
+
+// moveAddress returns an address with the context after in place of before, or "" if it does not end in that.
+func moveAddress(address, before, after string) string {
+	if base, hasContext := strings.CutSuffix(strings.TrimSuffix(address, "/"), before); hasContext && address != "" {
+		return base + after
+	}
+	return ""
+}
+
+// findFollowingAddress returns the address that belongs to a changed context, if b still has the one of old. Otherwise it returns "".
+// old may be nil.
+func (b *apiBody) findFollowingAddress(old *state.API) string {
+	before, after := old.ExpandedContext(), b.expandedContext()
+	if b.Address != old.GetAddress() || b.Context == "" || before == after {
+		return ""
+	}
+	if len(after) > len(before) && strings.HasSuffix(strings.TrimSuffix(b.Address, "/"), after) { // the context has followed the address
+		return ""
+	}
+	return moveAddress(b.Address, before, after)
+}
