@@ -64,7 +64,11 @@ func (p *Pollers) CountUnreported(ctx context.Context, tenant string, before int
 		}
 
 		last, isKnown := polls[record.GetId()]
-		isSilent := !isKnown || !last.isLive() || last.QuietMS > reportsWithin.Milliseconds()
+		quietMS := last.QuietMS
+		if last.Probes {
+			quietMS = last.SeenMS
+		}
+		isSilent := !isKnown || !last.isLive() || quietMS > reportsWithin.Milliseconds()
 		isBehind := last.UnreportedSince > 0 && last.UnreportedSince < before
 		if isBehind || isSilent && last.seenAt.Add(-reportsWithin).Unix() < before {
 			n++

@@ -75,6 +75,7 @@ type instanceStatus struct {
 	BoundMS    int64    `json:"bound_ms"`
 
 	UnreportedSince int64 `json:"unreported_since,omitempty"` // see wire.HeaderUnreported
+	Probes          bool  `json:"probes,omitempty"`           // so an open long poll alone is no sign of life
 
 	seenAt, headAt time.Time // on this node's clock; set by mergeReports
 }
@@ -195,7 +196,7 @@ func (x *poller) statusAt(now time.Time) instanceStatus {
 		ID: x.record.GetId(), Generation: x.record.GetGeneration(),
 		Tenants: x.record.GetTenants(), FailOpen: x.record.GetFailOpen(), BoundMS: x.record.GetBound(), Addr: x.addr,
 		Epoch: x.epoch, Head: x.head, Acked: x.acked, HeadMS: now.Sub(x.headAt).Milliseconds(), SeenMS: now.Sub(x.seen).Milliseconds(),
-		UnreportedSince: x.unreportedSince,
+		UnreportedSince: x.unreportedSince, Probes: x.probes,
 	}
 	if x.active == 0 {
 		s.QuietMS = now.Sub(x.ended).Milliseconds()

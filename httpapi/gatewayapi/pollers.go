@@ -80,6 +80,7 @@ type poller struct {
 	waiting     int       // long-polls among the active polls
 
 	unreportedSince int64 // see wire.HeaderUnreported
+	probes          bool  // it sends short polls beside a long one
 }
 
 // group counts the waiting long-poll requests that use the same gateway credential. It lets them all be ended
@@ -127,6 +128,7 @@ func (p *Pollers) beginPoll(record *state.GatewayInstance, q *pollRequest, addr 
 	x.addr = addr
 	x.seen = now
 	x.unreportedSince = q.unreportedSince
+	x.probes = x.probes || !long && x.waiting > 0
 	x.active++
 	if long {
 		x.waiting++
