@@ -32,7 +32,7 @@ type batch struct {
 	logged   int // lanes
 	keys     map[plans.Key]bool
 	// subscriptions remembers the subscriptions of callers, in any state. It has nil for those without one.
-	subscriptions map[plans.Key]*state.Subscription
+	subscriptions map[datedKey]*state.Subscription
 }
 
 // lane sums some of the items of a batch's reports.
@@ -65,7 +65,7 @@ func dateKey(v *state.View, key plans.Key, book *state.UsageBook) datedKey {
 }
 
 func newBatch() *batch {
-	return &batch{last: map[string]uint64{}, keys: map[plans.Key]bool{}, subscriptions: map[plans.Key]*state.Subscription{}}
+	return &batch{last: map[string]uint64{}, keys: map[plans.Key]bool{}, subscriptions: map[datedKey]*state.Subscription{}}
 }
 
 // isFull reports whether a further report might not fit, if all were in one lane. A command has command.MaxCommand to spare, which is
@@ -155,7 +155,7 @@ func (l *lane) addUsage(v *state.View, api *state.API, book *state.UsageBook, c 
 	}
 
 	key := dateKey(v, c.CountKey, book)
-	found, err := l.findSubscription(v, api, c.CountKey)
+	found, err := l.findSubscription(v, api, key)
 	if err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func findBilledPlan(api *state.API, found *state.Subscription, c *wire.Count) st
 }
 
 // findSubscription returns a caller's subscription in any state, or nil. api is nil if it is deleted.
-func (l *lane) findSubscription(v *state.View, api *state.API, key plans.Key) (found *state.Subscription, err error) {
+func (l *lane) findSubscription(v *state.View, api *state.API, key datedKey) (found *state.Subscription, err error) {
 	if api == nil || key.Caller == plans.Others || plans.IsUser(key.Caller) {
 		return nil, nil
 	}

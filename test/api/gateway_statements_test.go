@@ -53,11 +53,15 @@ func (f *billingFixture) gatewayNow() time.Time {
 
 func (f *billingFixture) month() string { return f.gatewayNow().UTC().Format("2006-01") }
 
-// publish creates the API orders with a subscribed application, and returns the subscription's path and an API key.
-func (f *billingFixture) publish(app string) (subscription, key string) {
+// createOrders creates the API orders with a subscribed application, and returns the subscription's path.
+func (f *billingFixture) createOrders(app string) string {
 	f.create("apis", object{"name": "orders", "plans": []string{"dear", "cheap"}})
-	subscription = f.subscribe("orders", object{"application": path.Base(app)})
-	return subscription, f.Await(201, "POST", app+"/api-keys", object{}).Field("key")
+	return f.subscribe("orders", object{"application": path.Base(app)})
+}
+
+// publish is createOrders, and also returns an API key.
+func (f *billingFixture) publish(app string) (subscription, key string) {
+	return f.createOrders(app), f.Await(201, "POST", app+"/api-keys", object{}).Field("key")
 }
 
 // billedGateway is a gateway with a cache file, which fails open and can be cut off.
@@ -195,9 +199,9 @@ func TestEachStatementEqualsWhatItsBackendGot(t *testing.T) {
 	require.Equal(t, 5, west.call(key, 5))
 
 	f.Await(204, "DELETE", "/admin/v1/apis/orders?purge=true", nil)
-	_, newKey := f.publish(app)
+	f.createOrders(app)
 	east.catchUp()
-	require.Equal(t, 9, east.call(newKey, 9))
+	require.Equal(t, 9, east.call(key, 9))
 	require.Equal(t, 6, west.call(key, 6))
 	west.stop()
 	saved, err := os.ReadFile(west.file + ".counts")

@@ -91,6 +91,24 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   await pia.dialog.getByText('3 of 3').waitFor()
   await pia.picture('usage-of-subscriber')
   await becomes(() => ask(token), '204')
+
+  // Without her subscription, at an open API, she still sees her quota.
+  await admin('PATCH', '/apis/orders', { subscription: 'open' })
+  await admin('DELETE', `/subscriptions/${subscription.id}`)
+  await bob.go(`/applications/${subscription.application}?tab=usage`, 'Shop')
+  await bob.main.getByText('0 of 1').waitFor()
+  await bob.window.goto(`${address}/portal/`)
+  await bob.main.getByText('0 of 1').waitFor()
+  await bob.picture('home-with-open-api')
+
+  await admin('DELETE', '/apis/orders?purge=true')
+  await ada.go('/apis', 'APIs')
+  await ada.field('Usage of a deleted API').selectOption({ index: 1 })
+  await ada.row('Shop').waitFor()
+  await ada.field('Month').selectOption({ index: 0 })
+  await ada.picture('usage-of-deleted-api')
+  const [last] = await Promise.all([ada.window.waitForEvent('download'), ada.button('Download statement')])
+  assert.match(readFileSync(await last.path(), 'utf8'), /,orders,Shop,[^,]*,gold,PRODUCTION,[34],/)
 })
 
 test('a plan limits models and their tokens a minute', async (t) => {
