@@ -56,11 +56,7 @@ type datedKey struct {
 	createdAt int64
 }
 
-// dateKey returns the key under which a count of the book's API is logged. At feature level 1, all belong to the API in use.
-func dateKey(v *state.View, key plans.Key, book *state.UsageBook) datedKey {
-	if v.Counters().Level < 2 {
-		return datedKey{Key: key}
-	}
+func dateKey(key plans.Key, book *state.UsageBook) datedKey {
 	return datedKey{key, book.GetApiCreatedAt()}
 }
 
@@ -154,7 +150,7 @@ func (l *lane) addUsage(v *state.View, api *state.API, book *state.UsageBook, c 
 		return nil
 	}
 
-	key := dateKey(v, c.CountKey, book)
+	key := dateKey(c.CountKey, book)
 	found, err := l.findSubscription(v, api, key)
 	if err != nil {
 		return err
@@ -240,7 +236,7 @@ func (l *lane) hasOwnUsage(v *state.View, api *state.API, book *state.UsageBook,
 	manager, client := subscription.ClientIn(c.Caller)
 	isOurs := application != "" || manager == 0 && v.Client(c.Tenant, client) != nil
 	isAfterSunset := slices.ContainsFunc(c.Refusals, func(r wire.LatestRefusal) bool { return r.Reason == string(core.APISunset) })
-	if isOpen && isOurs && isAfterSunset || slices.ContainsFunc(l.changes[dateKey(v, c.CountKey, book)], hasUsage) {
+	if isOpen && isOurs && isAfterSunset || slices.ContainsFunc(l.changes[dateKey(c.CountKey, book)], hasUsage) {
 		return true, nil
 	}
 

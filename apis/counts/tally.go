@@ -333,7 +333,7 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 		}
 		if sum.round == c.Round {
 			sum.add(c, first, now)
-			b.addCalls(dateKey(v, c.CountKey, book), c)
+			b.addCalls(dateKey(c.CountKey, book), c)
 		}
 
 		news := c.Calls+c.ModelTokens > 0 || sum.position == 0

@@ -48,12 +48,7 @@ func (t *tally) listUnlogged(q *Query) *unlogged {
 			if l == nil || i < b.logged {
 				continue
 			}
-			api := API{q.Tenant, q.API}
-			changes := l.byAPI[datedAPI{api, q.CreatedAt}].GetChanges()
-			if q.CreatedAt != 0 && q.isInUse { // from before the feature level has risen
-				changes = slices.Concat(l.byAPI[datedAPI{API: api}].GetChanges(), changes)
-			}
-			for _, c := range changes {
+			for _, c := range l.byAPI[datedAPI{API{q.Tenant, q.API}, q.CreatedAt}].GetChanges() {
 				if q.covers(c.GetCaller(), c.GetSandbox()) {
 					copied.Hours = append(copied.Hours, unloggedHour{i, c.GetCaller(), c.GetSandbox(), c.GetHour(), slices.Clone(c.GetRefusals())})
 				}

@@ -26,15 +26,12 @@ type Query struct {
 	KeyType             string // "": both
 	Limit               int    // of an API's subscribers
 	CreatedAt           int64  // of the API, in milliseconds; 0: the one in use
-
-	isInUse bool
 }
 
 // findAPI settles which API of its name the query means.
 func (q *Query) findAPI(v *state.View) error {
 	api, err := v.API(q.Tenant, q.API)
 	q.CreatedAt = cmp.Or(q.CreatedAt, api.GetCreatedAt())
-	q.isInUse = api != nil && q.CreatedAt == api.GetCreatedAt()
 	return err
 }
 
