@@ -83,7 +83,9 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
 	s.SetLevel(c.GetLevel())
 	for _, t := range s.Tenants() {
 		s.reviewPartners(t.GetId())
-		s.IndexBroughtAudiences(t.GetId())
+		if c.GetLevel() >= 2 {
+			s.IndexBroughtAudiences(t.GetId())
+		}
 		if s.keysFollowVersions() && s.isLive(t.GetId()) {
 			s.startReview(t.GetId())
 		}

@@ -145,7 +145,8 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 
 	out.exchangedID = s.local.JTI
 	ownToken := continuesDelegation(in.Client, s) || agent != nil && s.isIDToken
-	namesAPI := !slices.Contains(s.audience, in.Issuer) && slices.ContainsFunc(s.audience, func(a string) bool { return a != in.Client.GetId() })
+	isOther := func(a string) bool { return a != in.Client.GetId() }
+	namesAPI := !slices.Contains(s.audience, in.Issuer) && slices.ContainsFunc(s.audience, isOther)
 	for _, target := range out.Audience {
 		if oauth.HasAudience(s.audience, target) {
 			continue

@@ -65,7 +65,8 @@ func newGrowingTenant(t *testing.T, seed uint64) *growingTenant {
 		g.callers = append(g.callers, &grownCaller{Client: g.createMachine(name, members), name: name, subscriber: object{"client_id": name}})
 	}
 	app := g.createApp("Shop")
-	g.callers = append(g.callers, &grownCaller{Client: g.createSubscriberKey(app), name: "Shop", subscriber: object{"application": path.Base(app)}})
+	shop := &grownCaller{Client: g.createSubscriberKey(app), name: "Shop", subscriber: object{"application": path.Base(app)}}
+	g.callers = append(g.callers, shop)
 	slices.SortFunc(g.callers, func(a, b *grownCaller) int { return strings.Compare(a.name, b.name) })
 	return g
 }
@@ -273,7 +274,8 @@ func TestAnAgentTakesOnlyTheIssuerFromAPlainTokenOfItsOwner(t *testing.T) {
 	s := newFixture(t)
 	s.createAPIWithScopes(object{"name": "ledger", "audience": ledger}, "read")
 	s.create("clients", object{
-		"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback}, "grant_types": []string{"authorization_code"},
+		"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback},
+		"grant_types": []string{"authorization_code"},
 	})
 	s.subscribe("ledger", object{"client_id": "spa"})
 	params, _ := s.authorizeAlice("client_id", "spa", "scope", "")
@@ -335,7 +337,8 @@ func TestALoginDropsTheScopesForWhichTheUserLacksARole(t *testing.T) {
 	s.create("scopes", object{"name": "write", "roles": []string{"writer"}})
 	s.createAPIWithScopes(object{"name": "ledger", "audience": ledger}, "read", "write")
 	s.create("clients", object{
-		"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback}, "grant_types": []string{"authorization_code"},
+		"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{callback},
+		"grant_types": []string{"authorization_code"},
 	})
 	s.subscribe("ledger", object{"client_id": "spa"})
 
