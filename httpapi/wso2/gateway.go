@@ -146,6 +146,15 @@ func enforceableAPI(v *state.View, row *state.API) (wire.API, error) {
 		}
 		api.Enabled = api.Enabled && len(api.KeyManagers) > 0
 	}
+
+	plan, err := v.PlanOf(row, nil) // that of their callers, since they serve only open APIs
+	if err != nil {
+		return api, err
+	}
+	if plan != nil && (plan.Rule().LimitsTokens() || len(plan.GetModels()) > 0) {
+		api.Enabled = false
+	}
+
 	block, err := v.FindBlock(row.GetTenant(), row.GetName())
 	api.Enabled = api.Enabled && block == nil && !row.HasEnded(v.Clock()/1000)
 	return api, err

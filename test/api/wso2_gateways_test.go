@@ -186,6 +186,19 @@ func TestWSO2GatewaysSeeAnAPIWithABlockAsBlocked(t *testing.T) {
 	}
 }
 
+func TestWSO2GatewaysSeeAnAPIWithABudgetAsBlocked(t *testing.T) {
+	t.Parallel()
+	f := newForeignFixture(t, nil)
+	f.create("plans", object{"name": "team", "quota": perMonth(10)})
+	f.create("apis", object{"name": "open", "subscription": "open", "plans": []string{"team"}})
+	status, _ := f.apiAtWSO2()
+	assert.Equal(t, "PUBLISHED", status)
+
+	f.Await(200, "PATCH", "/admin/v1/plans/team", object{"model_tokens": perMonth(1500)})
+	status, _ = f.apiAtWSO2()
+	assert.Equal(t, "BLOCKED", status)
+}
+
 func TestWSO2GatewaysAdmitNoNewKeyManagerWithTheNameOfAnAPIs(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, object{"global": true})
