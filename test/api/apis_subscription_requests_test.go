@@ -127,7 +127,8 @@ func TestAdministratorsGetAMailWhenAnAPIWaits(t *testing.T) {
 	pia.Expect(200, "PATCH", "/admin/v1/apis/evil.example", object{"context": "/orders"})
 	assert.Equal(t, "/portal", s.nextLink(root, "A change of an API"))
 
-	for i := range 10 {
+	const perHour = 20
+	for i := range 2*perHour + 5 {
 		pia.Expect(201, "POST", "/admin/v1/apis", object{"name": fmt.Sprint("flood-", i)})
 	}
 	tom.Expect(201, "POST", "/admin/v1/apis", object{"name": "ledger"})
@@ -135,5 +136,5 @@ func TestAdministratorsGetAMailWhenAnAPIWaits(t *testing.T) {
 	for !strings.Contains(s.smtp.Next(t, root).Body, "“ledger”") {
 		floods++
 	}
-	assert.LessOrEqual(t, floods, 3, "the hour of the limit may end once during this test")
+	assert.LessOrEqual(t, floods, 2*perHour, "the hour of the limit may end once during this test")
 }

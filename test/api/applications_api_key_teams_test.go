@@ -82,6 +82,17 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 	assert.Equal(t, "prices:read", exchange(200, key, "resource", "urn:prices").Field("scope"))
 	exchange(400, narrow, "resource", "urn:prices")
 
+	b.Await(201, "POST", "/admin/v1/apis/stock/versions", object{"name": "stock2", "context": "/stock2", "audience": []string{"urn:stock2"}})
+	both["token_exchange_subjects"] = []string{"urn:stock", "urn:stock2"}
+	ofVersions := b.createMachine("versions", both)
+	for api, resource := range map[string][]string{"stock": nil, "stock2": {"resource", "urn:stock2"}} {
+		form := agentExchangeForm(narrow.APIKey, append(resource, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")...)
+		token := ofVersions.Expect(200, "POST", "/oauth2/token", form).Field("access_token")
+		b.awaitTenantReceipt()
+		assert.Empty(t, b.reason(gateway.Request{Token: token, API: api, Method: "GET", URL: "/" + api + "/1"}), api)
+	}
+	b.Await(204, "DELETE", "/admin/v1/apis/stock2", nil)
+
 	b.Await(200, "PATCH", stock, object{"scopes": []string{"stock:read"}})
 	expect("narrowed", key, "stock", "", "stock:read")
 	b.Await(200, "PATCH", stock, object{"state": "blocked"})

@@ -21,9 +21,8 @@ func (f *filler) fillAPIs() {
 		f.add("/admin/v1/scopes", "name", object{"name": scope})
 	}
 	f.add("/admin/v1/plans", "name", object{"name": f.named("basic"), "rate": object{"limit": 1000, "per": "second"}})
-	f.add("/admin/v1/plans", "name", object{
-		"name": f.named("gold"), "quota": object{"limit": 1_000_000, "per": "month"}, "model_tokens": object{"limit": 5000, "per": "day"},
-	})
+	f.add("/admin/v1/plans", "name", object{"name": f.named("gold"), "quota": object{"limit": 1_000_000, "per": "month"}})
+	f.add("/admin/v1/plans", "name", object{"name": f.named("budget"), "model_tokens": object{"limit": 5000, "per": "day"}})
 
 	f.fillSubscriptions()
 	f.fillOpenAPI()

@@ -75,7 +75,22 @@ func unpack(t *testing.T, folder string) *recording {
 	defer archive.Close()
 	require.NoError(t, os.CopyFS(r.dir, archive))
 	r.shown = readJSON[shown](t, filepath.Join(r.dir, shownFile))
+	if r.Format.Level == 1 {
+		r.expectBudgetToRefuse()
+	}
 	return r
+}
+
+// expectBudgetToRefuse notes a break that the changelog lists. In format 1, the caller whole has a budget of model tokens, which gateways
+// then ignored behind another proxy.
+func (r *recording) expectBudgetToRefuse() {
+	for _, c := range r.Contents {
+		for i, one := range c.Calls {
+			if one.Caller == "whole" && one.Passes {
+				c.Calls[i].Passes, c.Calls[i].Answer = false, "403 uncountable"
+			}
+		}
+	}
 }
 
 // start runs a node of this build. Its clock begins five minutes after the recording, so the recorded tokens,
