@@ -93,6 +93,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   await becomes(() => ask(token), '204')
 
   // Without her subscription, at an open API, she still sees her quota.
+  for (const who of [pia, bob]) await who.window.goto('about:blank') // or their pages would go on asking for its usage
   await admin('PATCH', '/apis/orders', { subscription: 'open' })
   await admin('DELETE', `/subscriptions/${subscription.id}`)
   await bob.go(`/applications/${subscription.application}?tab=usage`, 'Shop')
@@ -101,6 +102,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   await bob.main.getByText('0 of 1').waitFor()
   await bob.picture('home-with-open-api')
 
+  await bob.window.goto('about:blank')
   await admin('DELETE', '/apis/orders?purge=true')
   await ada.go('/apis', 'APIs')
   await ada.field('Usage of a deleted API').selectOption({ index: 1 })
