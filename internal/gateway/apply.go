@@ -279,60 +279,49 @@ type refresher struct {
 	waiting int
 }
 
-// refreshKeys fetches the signing keys, subject to a rate limit. It reports whether the caller should retry
-// its key lookup.
-func (g *Gateway) refreshKeys(ctx context.Context) bool {
-	return g.refresh.fetchOnce(ctx, g.cfg.Clock, func(ctx context.Context) bool {
-		g.counts.keyRefreshes.Add(1)
-		if err := g.fetchKeys(ctx); err != nil {
-			g.cfg.Logger.Warn("keys could not be refreshed for an unknown kid", "error", err)
-			return false
-		}
-		return true
-	})
-}
-
-// refreshFor fetches the signing keys of p's issuer again, after a token named the unknown key ID kid. It
-// reports whether the caller should look up the key again. Third-party keys are fetched through a Keyraft
-// node, because gateways never contact third parties.
-func (g *Gateway) refreshFor(ctx context.Context, p *verifier, kid string) bool {
+// refreshFor fetches the signing keys of p's issuer again, after a token named the unknown key ID kid. Third-party keys
+// are fetched through a Keyraft node, because gateways never contact third parties.
+func (g *Gateway) refreshFor(ctx context.Context, p *verifier, kid string) {
 	if p.refresh == nil {
-		return g.refreshKeys(ctx)
+		g.refresh.fetchOnce(ctx, g.cfg.Clock, func(ctx context.Context) {
+			g.counts.keyRefreshes.Add(1)
+			if err := g.fetchKeys(ctx); err != nil {
+				g.cfg.Logger.Warn("keys could not be refreshed for an unknown kid", "error", err)
+			}
+		})
+		return
 	}
-	return p.refresh.fetchOnce(ctx, g.cfg.Clock, func(ctx context.Context) bool {
+
+	p.refresh.fetchOnce(ctx, g.cfg.Clock, func(ctx context.Context) {
 		g.counts.keyRefreshes.Add(1)
-		if err := g.fetchForeign(ctx, p.manager, kid); err != nil {
+		if err := g.fetchForeign(ctx, p.manager, kid); err != nil && !errors.Is(err, errBehind) {
 			g.cfg.Logger.Warn("keys of a key manager could not be refreshed for an unknown kid", "key_manager", p.manager.Name, "error", err)
-			return false
 		}
-		return true
 	})
 }
 
-// fetchOnce lets concurrent callers share one call of fetch. The first caller runs fetch and returns its
-// result. The others wait for it and return true, even if fetch failed. fetchOnce returns false if fetch ran
-// too recently, too many callers are waiting, or ctx ends during the wait.
-func (r *refresher) fetchOnce(ctx context.Context, clock Clock, fetch func(context.Context) bool) (ok bool) {
+// fetchOnce lets concurrent callers share one call of fetch. The first caller runs it, and the others wait for it
+// until ctx ends. fetchOnce returns at once if fetch ran too recently, or too many callers are waiting.
+func (r *refresher) fetchOnce(ctx context.Context, clock Clock, fetch func(context.Context)) {
 	r.mu.Lock()
 	now := clock.Boot()
 	if flight := r.flight; flight != nil {
 		if r.waiting >= maxWaiting {
 			r.mu.Unlock()
-			return false
+			return
 		}
 		r.waiting++
 		r.mu.Unlock()
 		select {
 		case <-flight:
-			return true
 		case <-ctx.Done():
-			return false
 		}
+		return
 	}
 
 	if r.began && now-r.last < refreshPause {
 		r.mu.Unlock()
-		return false
+		return
 	}
 	flight := make(chan struct{})
 	r.began = true
@@ -347,7 +336,7 @@ func (r *refresher) fetchOnce(ctx context.Context, clock Clock, fetch func(conte
 		r.mu.Unlock()
 		close(flight)
 	}()
-	return fetch(context.WithoutCancel(ctx))
+	fetch(context.WithoutCancel(ctx))
 }
 
 // fetchForeign asks a node to refetch the signing keys of the third-party key manager m, to find the key ID

@@ -542,6 +542,33 @@ func TestUnknownKeyTriggersRefresh(t *testing.T) {
 	})
 }
 
+func TestAKeyThatAPollBringsDuringAFailedRefreshCounts(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		n := c.start()
+		g, _ := startGateway(t, c.config(n))
+		waitForSync(t, g, c)
+		c.mu.Lock()
+		c.addKey("k2")
+		c.published = 2
+		c.mu.Unlock()
+
+		var isOvertaken atomic.Bool
+		n.intercept(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path != "/gateway/v1/jwks" || isOvertaken.Swap(true) {
+				return false
+			}
+			c.append(wire.Event{Tenant: "default", Kind: wire.KindKeys})
+			waitForSync(t, g, c)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return true
+		})
+		assertReason(t, g, c.mint(nil), "")
+		assert.True(t, isOvertaken.Load())
+	})
+}
+
 func TestRunTwiceIsRefused(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {

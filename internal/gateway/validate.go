@@ -392,8 +392,10 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if reason != "" && from.former.HaveSigned(t, u.now.Unix()) {
 		return g.resolveFormer(ctx, id, u, t, m)
 	}
-	if reason == UnknownKey && c.KeyID != "" && g.refreshFor(ctx, from, c.KeyID) {
-		latest := g.view.Load()
+	if reason == UnknownKey && c.KeyID != "" {
+		g.refreshFor(ctx, from, c.KeyID)
+	}
+	if latest := g.view.Load(); reason == UnknownKey && latest != v { // a poll may have brought the key, even if the refresh has not
 		if now, _, _ := latest.keys.findManager(u.tenant, u.Token); now != nil && now.ID == m.ID && now.Own == m.Own {
 			v, m, from = latest, now, latest.keys.verifiers[now]
 			if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {

@@ -71,6 +71,13 @@ func (b *gatewayFixture) reason(r gateway.Request) gateway.Reason {
 	return ""
 }
 
+// awaitEvents waits until the gateway has all that has happened so far.
+func (b *gatewayFixture) awaitEvents() {
+	b.t.Helper()
+	head := b.node.LocalView().Head()
+	testwait.Until(b.t, "the events at the gateway", func() bool { return b.g.Status().Head >= head })
+}
+
 // awaitReason waits until the gateway's decision for r is want.
 func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
 	b.t.Helper()

@@ -54,6 +54,7 @@ func addOkta(t *testing.T, isGlobal bool) (*foreignFixture, *testokta.Organisati
 		"certificates": object{"kind": "jwks", "value": f.world.URL + "/jwks"}, "client_claims": []string{"azp"},
 		"connection": object{"apiKey": testokta.APIKey},
 	})
+	f.awaitEvents() // the token would pass at the earlier key manager too
 	f.awaitReason("", gateway.Request{Token: f.jwt(object{"sub": "first"})})
 	return f, okta
 }

@@ -269,7 +269,8 @@ func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) (signature 
 // signInDevice verifies each signature, because a device may give the handle of a destroyed key to another key.
 // data is as in wire.Request.
 func (h *Helper) signInDevice(ctx context.Context, key *Key, data []byte) ([]byte, error) {
-	reply, err := h.call(ctx, key.Tenant, &wire.Request{Op: wire.Sign, Alg: key.Alg, Key: key.ID, Label: key.Label, Data: data}, h.opts.Timeout)
+	req := wire.Request{Op: wire.Sign, Alg: key.Alg, Key: key.ID, Label: key.Label, Data: data}
+	reply, err := h.call(ctx, key.Tenant, &req, h.opts.Timeout)
 	if err != nil {
 		return nil, err
 	}
