@@ -273,7 +273,7 @@ paths:
   /devportal/v1/applications/{id}/open-api-usage:
     get:
       operationId: listOpenAPIUsage
-      tags: [Plans]
+      tags: [Applications]
       summary: List what an application has used of open APIs with plans, and what is left of their limits
       description: It has the APIs that the application has called without a subscription, by name.
       x-keyraft-tenanted: true

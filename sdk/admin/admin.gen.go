@@ -3690,28 +3690,6 @@ type NotifyCredential struct {
 	Credential string `json:"credential"`
 }
 
-// OpenAPIUsage The `SubscriptionUsage` of an application at an API that needs no subscription.
-type OpenAPIUsage struct {
-	API string `json:"api"`
-	By  string `json:"by"`
-
-	// Intervals Oldest first, without gaps
-	Intervals []UsageInterval `json:"intervals"`
-	Limits    []UsageLimit    `json:"limits"`
-
-	// Plan A plan that counts for a subscription, or that an API offers.
-	Plan PlanLimits `json:"plan,omitzero"`
-
-	// Refusals The latest for each of up to five reasons and each key type, newest first
-	Refusals []UsageRefusal `json:"refusals"`
-	Total    UsageFigures   `json:"total"`
-}
-
-// OpenAPIUsageList defines model for OpenAPIUsageList.
-type OpenAPIUsageList struct {
-	Items []OpenAPIUsage `json:"items"`
-}
-
 // Ownership defines model for Ownership.
 type Ownership struct {
 	CreatedAt  int64 `json:"created_at"`
@@ -7699,18 +7677,6 @@ type ListWebhooksParams struct {
 	Search Search `form:"search,omitempty" json:"search,omitzero"`
 }
 
-// ListOpenAPIUsageParams defines parameters for ListOpenAPIUsage.
-type ListOpenAPIUsageParams struct {
-	// API Only this API
-	API string `form:"api,omitempty" json:"api,omitzero"`
-
-	// By The length of the intervals, in UTC. There are 48 hours, 90 days or 24 months.
-	By UsageBy `form:"by,omitempty" json:"by,omitzero"`
-
-	// KeyType Only the calls with this key type. The default is both.
-	KeyType UsageKeyType `form:"key_type,omitempty" json:"key_type,omitzero"`
-}
-
 // ListOperatorTokens is GET /admin/v1/admin-tokens: List cluster admin tokens, without their secret values.
 func ListOperatorTokens(params *ListOperatorTokensParams) Call[TenantTokenList] {
 	req := Request{Method: "GET", Path: "/admin/v1/admin-tokens"}
@@ -9768,16 +9734,4 @@ func TestWebhook(id string) Call[WebhookTest] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/webhooks/" + segment0 + "/test"}
 	return Call[WebhookTest]{req}
-}
-
-// ListOpenAPIUsage is GET /devportal/v1/applications/{id}/open-api-usage: List what an application has used of open APIs with plans, and what is left of their limits.
-func ListOpenAPIUsage(id string, params *ListOpenAPIUsageParams) Call[OpenAPIUsageList] {
-	segment0 := url.PathEscape(id)
-	req := Request{Method: "GET", Path: "/devportal/v1/applications/" + segment0 + "/open-api-usage"}
-	if params != nil {
-		setQuery(&req, "api", params.API)
-		setQuery(&req, "by", params.By)
-		setQuery(&req, "key_type", params.KeyType)
-	}
-	return Call[OpenAPIUsageList]{req}
 }
