@@ -60,6 +60,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 
 	if old == nil && !s.isUndeletion {
 		s.beginUsage(next)
+		s.takeNoPlaceInLine(next)
 	}
 	s.PutAPI(old, next)
 	s.PutAPIDocumentation(next, c.GetDocumentation())
@@ -149,6 +150,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 	s.noteDeletedAPI(old)
 	s.DeleteAPIDocumentation(old)
 	s.closeUsageBook(old)
+	s.leaveLine(old.GetTenant(), old.GetName(), old.EarlierVersion())
 	if c.GetPurge() { // otherwise they wait for an undeletion
 		s.dropCounts(old.GetTenant(), old.GetName())
 	}

@@ -28,21 +28,19 @@ func (s step) listSuccessors(k *state.APIKey) (names []string) {
 	return names
 }
 
-// descendsFromAPIsOf reports whether the key names one of an API's earlier versions. Where a deleted version breaks the line, the
-// successors that the key has found before count instead.
+// descendsFromAPIsOf reports whether the key names one of an API's earlier versions. A deleted one may have been that, so
+// the successors that the key has found behind it stay.
 func (s step) descendsFromAPIsOf(k *state.APIKey, api string) bool {
 	wasFound := false
 	for range subscription.MaxVersions {
-		earlier, exists := s.PredecessorOf(k.GetTenant(), api)
+		wasFound = wasFound || slices.Contains(k.GetSuccessors(), api)
+		earlier, hasGap := s.PredecessorOf(k.GetTenant(), api)
 		switch {
-		case !exists:
-			return wasFound || slices.Contains(k.GetSuccessors(), api)
+		case hasGap && wasFound, slices.Contains(k.GetApis(), earlier):
+			return true
 		case earlier == "":
 			return false
-		case slices.Contains(k.GetApis(), earlier):
-			return true
 		}
-		wasFound = wasFound || slices.Contains(k.GetSuccessors(), api)
 		api = earlier
 	}
 	return wasFound
@@ -53,8 +51,8 @@ func (s step) isLaterVersion(tenant, api string) bool {
 	if !s.keysFollowVersions() {
 		return false
 	}
-	earlier, _ := s.PredecessorOf(tenant, api)
-	return earlier != ""
+	earlier, hasGap := s.PredecessorOf(tenant, api)
+	return earlier != "" || hasGap
 }
 
 // followSuccession reviews the API keys if an API has got another earlier version. old may be nil.

@@ -5,6 +5,10 @@ import "github.com/keyraft/keyraft/fsm/state"
 // noteSuccession sets the API's CopiedFrom, and reports whether the API now comes into force as a new version. old may be nil.
 func noteSuccession(old, next *state.API) bool {
 	next.CopiedFrom = old.GetCopiedFrom()
+	next.SkipsDeleted, next.SkipsTo = false, ""
+	if next.GetSucceeds() == old.GetSucceeds() {
+		next.SkipsDeleted, next.SkipsTo = old.GetSkipsDeleted(), old.GetSkipsTo()
+	}
 	if next.IsOffline() || !next.AwaitsSubscribers() {
 		return false
 	}

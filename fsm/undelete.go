@@ -220,7 +220,9 @@ func (u undeletion) undeleteAPI(api *state.API) command.Result {
 	if stored.GetOwner() == api.GetOwner() { // a draft goes with its developer
 		stored.Draft = api.GetDraft()
 	}
+	u.findPlaceInLine(api, stored)
 	u.PutAPI(next, stored)
+	u.rejoinLine(stored)
 	u.resumeCounts(stored)
 	u.ForgetDeletion(api.GetTenant(), state.RefAPI, api.GetName())
 	u.TakeAPIFromBin(u.entry)

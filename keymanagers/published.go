@@ -115,9 +115,9 @@ func PublishedAPI(a *state.API) wire.API {
 		out.CORS = match.CORS{Origins: a.GetAllowedOrigins(), Cookies: a.GetAllowCookies()}
 	}
 	if a.IsHidden() { // anybody could read its name in the 410 of an earlier version
-		out.HiddenSucceeds = a.GetSucceeds()
+		out.HiddenSucceeds = a.EarlierVersion()
 	} else {
-		out.Succeeds = a.GetSucceeds()
+		out.Succeeds = a.EarlierVersion()
 	}
 	out.Requires = out.UsedFeatures()
 	return out

@@ -68,10 +68,10 @@ func (c *Catalogue) findSuccessor(api *state.API, now time.Time) (*state.API, er
 
 // findEarlier returns the API that api succeeds, or nil.
 func (c *Catalogue) findEarlier(api *state.API) (*state.API, error) {
-	if api.GetSucceeds() == "" {
+	if api.EarlierVersion() == "" {
 		return nil, nil
 	}
-	return c.v.API(api.GetTenant(), api.GetSucceeds())
+	return c.v.API(api.GetTenant(), api.EarlierVersion())
 }
 
 // extendLine appends what next finds for the last API of line, until that is nil or leads in a circle.

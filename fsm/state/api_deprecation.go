@@ -4,12 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sync"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/storage"
 )
 
 // apisByEarlier finds the APIs in force by the name of the one that they succeed.
@@ -30,27 +26,10 @@ func (v *View) SuccessorOf(api *API) (*API, error) {
 	return v.API(api.GetTenant(), slices.Max(names))
 }
 
-var succeedsField = sync.OnceValue(func() protowire.Number { return fieldNumber(&API{}, "succeeds") })
-
-// PredecessorOf returns the name of the API that one succeeds, or "". It decodes nothing else of the record, which may be large.
-func (b *Batch) PredecessorOf(tenant, api string) (earlier string, exists bool) {
-	row, exists := b.get(storage.Key(tableAPIs, tenant, api))
-	name, _ := cutField(row, succeedsField())
-	return string(name), exists
-}
-
 // NewestVersionOf returns where the callers of a deprecated API can go: its newest later version that is in force, has not ended at now
 // (Unix seconds) and fits, or nil. fits may be nil. It scans the tenant's APIs, since no lookup has the disabled versions in between.
 func (v *View) NewestVersionOf(api *API, now int64, fits func(*API) bool) (newest *API, err error) {
-	type succession struct{ earlier, later string }
-	var all []succession
-	prefix := storage.Key(tableAPIs, api.GetTenant())
-	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(key, row []byte) error {
-		if earlier, _ := cutField(row, succeedsField()); len(earlier) > 0 {
-			all = append(all, succession{string(earlier), keyPart(key, 1)})
-		}
-		return nil
-	})
+	all, err := listSuccessions(v.db.Scan, api.GetTenant())
 	slices.SortFunc(all, func(a, b succession) int { return cmp.Compare(a.earlier, b.earlier) })
 
 	successors := func(name string) (names []string) {

@@ -131,6 +131,9 @@ type API struct {
 	Succeeds string `protobuf:"bytes,32,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
 	// succeeds, once its subscriptions have been copied
 	CopiedFrom string `protobuf:"bytes,33,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"`
+	// The API in succeeds was deleted, so its name means nothing any more. The line of versions goes on at skips_to, or ends.
+	SkipsDeleted bool   `protobuf:"varint,500,opt,name=skips_deleted,json=skipsDeleted,proto3" json:"skips_deleted,omitempty"`
+	SkipsTo      string `protobuf:"bytes,501,opt,name=skips_to,json=skipsTo,proto3" json:"skips_to,omitempty"`
 	// What waits for an administrator.
 	Unconfirmed bool `protobuf:"varint,34,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // an API developer has created it, and it admits nobody yet
 	// of a confirmed API: all fields that can wait, as she has last written them
@@ -443,6 +446,20 @@ func (x *API) GetSucceeds() string {
 func (x *API) GetCopiedFrom() string {
 	if x != nil {
 		return x.CopiedFrom
+	}
+	return ""
+}
+
+func (x *API) GetSkipsDeleted() bool {
+	if x != nil {
+		return x.SkipsDeleted
+	}
+	return false
+}
+
+func (x *API) GetSkipsTo() string {
+	if x != nil {
+		return x.SkipsTo
 	}
 	return ""
 }
@@ -1773,7 +1790,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xa3\x16\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x89\x17\n" +
 	"\x03API\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
 	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
@@ -1813,7 +1830,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tsunset_at\x18\x1f \x01(\x03B\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\bsunsetAt\x12 \n" +
 	"\bsucceeds\x18  \x01(\tB\x04\xe0\xb5\x18\x01R\bsucceeds\x12-\n" +
 	"\vcopied_from\x18! \x01(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\n" +
-	"copiedFrom\x12*\n" +
+	"copiedFrom\x126\n" +
+	"\rskips_deleted\x18\xf4\x03 \x01(\bB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\fskipsDeleted\x12,\n" +
+	"\bskips_to\x18\xf5\x03 \x01(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\askipsTo\x12*\n" +
 	"\vunconfirmed\x18\" \x01(\bB\b\x98\xb5\x18\x03\xe0\xb5\x18\x02R\vunconfirmed\x125\n" +
 	"\x05draft\x18# \x01(\v2\x15.keyraft.state.v1.APIB\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\x05draft\x12-\n" +
 	"\rconfirmed_for\x18$ \x03(\x04B\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\fconfirmedFor\x12,\n" +

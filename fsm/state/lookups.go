@@ -116,7 +116,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 		}
 		if r.holdsRoutes() {
 			add(apisByRoute, r.routes()...)
-			add(apisByEarlier, ifSet(r.GetSucceeds())...)
+			add(apisByEarlier, ifSet(r.EarlierVersion())...)
 		}
 	case *Deletion:
 		if id = keyPart(key, 2); r.GetApi() != nil {

@@ -107,6 +107,42 @@ func TestARetiredVersionNamesTheNewestLiveOne(t *testing.T) {
 	}
 }
 
+func TestALineOfVersionsClosesOverADeletedOne(t *testing.T) {
+	t.Parallel()
+	f := newSunsetFixture(t)
+	f.create("apis", object{"name": "blog", "context": "/blog"})
+	app := f.createApp("Kiosk")
+	keyFor := func(api string) string {
+		f.subscribe(api, object{"application": path.Base(app)})
+		return f.Await(201, "POST", app+"/api-keys", object{"apis": []string{api}}).Field("key")
+	}
+	ofShop, ofBlog := keyFor("shop"), keyFor("blog")
+	f.addVersion("shop", "v2")
+	f.addVersion("shop-v2", "v3")
+	ended := object{"deprecated": true, "sunset_at": time.Now().Unix() - 60}
+	f.change(ended)
+	dev := f.createDeveloper()
+	expectLine := func(when string) {
+		assert.Equal(t, 200, f.askWithKey(ofShop, "/v3/shop/1").Status, when)
+		assert.Equal(t, 403, f.askWithKey(ofBlog, "/v3/shop/1").Status, when)
+		assert.Contains(t, f.askWithKey(ofShop, "/shop/1").Body, "use shop-v3", when)
+		assert.Equal(t, "shop-v3", dev.Await(200, "GET", "/devportal/v1/apis/shop", nil).Field("successor"), when)
+	}
+
+	f.Await(204, "DELETE", "/admin/v1/apis/shop-v2", nil)
+	expectLine("in the bin")
+	f.Await(200, "POST", "/admin/v1/apis/shop-v2/undelete", nil)
+	expectLine("undeleted")
+	assert.Equal(t, "shop-v2", f.Await(200, "GET", "/admin/v1/apis/shop-v3", nil).Field("succeeds"))
+
+	f.Await(204, "DELETE", "/admin/v1/apis/shop-v2?purge=true", nil)
+	expectLine("purged")
+	f.addVersion("blog", "v2")
+	f.Await(200, "PATCH", "/admin/v1/apis/shop-v3", object{"description": "edited"})
+	f.addVersion("shop-v2", "blog3") // a new subscription makes the keys look for their successors anew
+	expectLine("another line has the name")
+}
+
 func TestDeprecateListsWhoCannotMove(t *testing.T) {
 	t.Parallel()
 	f := newSunsetFixture(t)
