@@ -3,7 +3,7 @@
 //
 // The server validates the raw headers and request target (gate.go, target.go) and finds the route
 // (router.go). It then applies the route's limits, obtains the view and calls the route's Serve (serve.go).
-// On an overloaded node, the request first waits for its turn (admission.go).
+// On an overloaded node, the request first waits for its turn (admission.go). Costly work also needs a place (costly.go).
 // An error from Serve is sent in the format of the route's Class (response.go): RFC 6749 §5.2 JSON, an RFC
 // 9457 problem document or an HTML page.
 //
@@ -118,6 +118,8 @@ type Route struct {
 	// Poll marks a long-poll route. Its Context is cancelled when shutdown begins. Other requests are
 	// cancelled only when the shutdown times out.
 	Poll bool
+	// Cost says whether the handler's call of AwaitPlace waits. Every GET route has one.
+	Cost Cost
 	// Revokes marks a route that revokes tokens. On an overloaded node, such routes have a queue of their own.
 	Revokes bool
 	// Stream routes read a body of any size from BodyReader. Timeout replaces the server's read and write

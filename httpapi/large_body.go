@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -56,12 +57,16 @@ func ReadLargeBody(c *fasthttp.RequestCtx, reauthenticate func() error) error {
 	if !takesLargeBody(c) || !c.Request.IsBodyStream() {
 		return nil
 	}
+	fairshare.StepAside(&r.deadline) // the body may come slowly
 	if err := r.acquire(r.server.largeBodies.laneOf(TenantID(c), r.match.route)); err != nil {
 		return err
 	}
 	_ = c.SetReadDeadline(r.deadline.deadline)
 	if v := r.server.readBody(c, r); v.status != 0 {
 		return &problem{status: v.status, code: refusalCode(v.status), detail: v.detail}
+	}
+	if _, err := resumeTurn(c); err != nil {
+		return err
 	}
 	if err := r.acquire(r.server.largeBodies.serving); err != nil {
 		return err

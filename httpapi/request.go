@@ -301,10 +301,48 @@ type requestContext struct {
 	principal    authz.Principal // see routePrincipal; its Tenant is empty until it is needed
 	inner        context.Context // created by the first call to Done
 	cancel       context.CancelFunc
+	turn         *turn // nil unless the request is costly
+}
+
+// cancellable records the turn of a costly request, and returns a function that cancels the request.
+func (x *requestContext) cancellable(t *turn) context.CancelFunc {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	base, cancelBase := context.WithCancel(x.base)
+	x.turn = t
+	x.base = base
+	x.restart(cancelBase)
+	return x.cancel
+}
+
+// postpone moves the deadline. Contexts that were derived from x with a timeout of their own keep the earlier one.
+func (x *requestContext) postpone(by time.Duration) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.deadline = x.deadline.Add(by)
+	x.restart(func() {})
+}
+
+// restart replaces x.inner. x.cancel then also ends the former one, and calls also. The caller must hold x.mu.
+func (x *requestContext) restart(also func()) {
+	former := x.cancel
+	inner, cancel := context.WithDeadline(x.base, x.deadline)
+	x.inner = inner
+	x.cancel = func() {
+		also()
+		cancel()
+		if former != nil {
+			former()
+		}
+	}
 }
 
 // Deadline returns the time at which the request times out. The bool is always true.
-func (x *requestContext) Deadline() (time.Time, bool) { return x.deadline, true }
+func (x *requestContext) Deadline() (time.Time, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.deadline, true
+}
 
 // Done returns a channel that is closed at the deadline, at shutdown, or when the handler returns.
 func (x *requestContext) Done() <-chan struct{} {
@@ -355,6 +393,9 @@ func (x *requestContext) Value(key any) any {
 	}
 	if _, ok := key.(fairshare.CallerKey); ok {
 		return x.callerName()
+	}
+	if _, ok := key.(fairshare.HolderKey); ok && x.turn != nil {
+		return x.turn
 	}
 	if _, ok := key.(authz.Key); ok {
 		return x.routePrincipal()

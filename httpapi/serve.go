@@ -83,6 +83,9 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 	}
 
 	if err := s.callHandler(c, r, route); err != nil {
+		if t := r.deadline.turn; t != nil {
+			t.leavePlace() // a refusal may be held back
+		}
 		s.handleError(c, r, err)
 		s.noteFailure(c, route)
 		return
@@ -422,6 +425,9 @@ func (s *Server) finishRequest(c *fasthttp.RequestCtx, r *request) {
 	}
 	s.observeResponse(c, r, c.Response.StatusCode(), cause != nil, c.Time())
 	s.endSpan(c, r)
+	if t := r.deadline.turn; t != nil {
+		t.endWork(c)
+	}
 	c.RemoveUserValue(requestKey{})
 	c.Request.ResetBody()
 	if cause != nil || !r.deadline.endRequest() {

@@ -161,6 +161,7 @@ type Server struct {
 	pool   *sync.Pool // *request
 
 	largeBodies *largeBodies
+	places      *places
 
 	admission *admission.Controller
 	callers   *admission.Callers
@@ -196,6 +197,7 @@ func New(cfg Config) (*Server, error) {
 	s.log = cmp.Or(s.log, slog.New(slog.DiscardHandler))
 	s.admission = admission.New(cfg.Admission)
 	s.largeBodies = newLargeBodies()
+	s.places = newPlaces()
 	s.callers = admission.NewCallers()
 	s.pool = &sync.Pool{New: func() any { return new(request) }}
 	s.base, s.endBase = context.WithCancel(context.Background())

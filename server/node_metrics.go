@@ -26,7 +26,7 @@ func (s *Server) registerMetrics() {
 		admissionMetrics(s.http.AdmissionLoad),
 		&nodeMetrics{
 			dir: s.cfg.Data, connections: s.http.ConnectionCounts, rsaQueue: svc.SigningKeys.RSALoad, passwords: svc.Passwords.Load,
-			view: s.node.LocalView, keys: svc.keyJob, proofs: svc.DPoP, apps: svc.apps,
+			view: s.node.LocalView, keys: svc.keyJob, proofs: svc.DPoP, apps: svc.apps, places: s.http.PlaceLoad,
 		},
 		tableBytes{s.node.LocalView}, signerMetrics{s},
 		&gatewayMetrics{pollers: svc.pollers, head: func() uint64 { return s.node.LocalView().Head() }},
@@ -37,6 +37,7 @@ func (s *Server) registerMetrics() {
 type nodeMetrics struct {
 	dir         string
 	connections func() (open int, rejected uint64)
+	places      func() (queued int, refused uint64)
 	rsaQueue    func() (queued int, refused uint64)
 	passwords   func() (queued int, refused uint64)
 	view        func() *state.View
@@ -50,6 +51,8 @@ var (
 	descDiskFree         = prometheus.NewDesc("keyraft_disk_free_bytes", "Free space available to this node on the file system of the data folder.", nil, nil)
 	descConnections      = prometheus.NewDesc("keyraft_http_connections", "Open connections of the API.", nil, nil)
 	descRejected         = prometheus.NewDesc("keyraft_http_connections_rejected_total", "Connections rejected because the limit was reached.", nil, nil)
+	descCostly           = prometheus.NewDesc("keyraft_costly_requests_queued", "Costly requests in progress or queued.", nil, nil)
+	descCostlyRefused    = prometheus.NewDesc("keyraft_costly_requests_refused_total", "Costly requests refused by a full queue.", nil, nil)
 	descRSAQueued        = prometheus.NewDesc("keyraft_rsa_signatures_queued", "RSA signatures in progress or queued.", nil, nil)
 	descRSARefused       = prometheus.NewDesc("keyraft_rsa_signatures_refused_total", "RSA signatures refused because the queue was full.", nil, nil)
 	descPasswords        = prometheus.NewDesc("keyraft_password_hashes_queued", "Password hashes in progress or queued.", nil, nil)
@@ -66,7 +69,7 @@ var (
 func (n *nodeMetrics) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descDiskSize, descDiskFree, descConnections, descRejected, descRSAQueued, descRSARefused, descPasswords, descPasswordsRefused,
-		descProofs, descPendingChanges, descUnmatched, descKeys, descKeyAge, descKeyOverdue,
+		descProofs, descPendingChanges, descUnmatched, descKeys, descKeyAge, descKeyOverdue, descCostly, descCostlyRefused,
 	} {
 		to <- d
 	}
@@ -96,7 +99,10 @@ func (n *nodeMetrics) Collect(to chan<- prometheus.Metric) {
 	open, rejected := n.connections()
 	gauge(descConnections, float64(open))
 	counter(descRejected, rejected)
-	queued, refused := n.rsaQueue()
+	queued, refused := n.places()
+	gauge(descCostly, float64(queued))
+	counter(descCostlyRefused, refused)
+	queued, refused = n.rsaQueue()
 	gauge(descRSAQueued, float64(queued))
 	counter(descRSARefused, refused)
 	queued, refused = n.passwords()

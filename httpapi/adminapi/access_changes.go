@@ -88,7 +88,7 @@ func (d *DryRuns) try(c *fasthttp.RequestCtx, route *httpapi.Route) error {
 	args.Del(tryParam)
 	args.Del(listParam)
 
-	caller, _, err := d.findCaller(c)
+	caller, _, err := d.admitCaller(c)
 	if err != nil {
 		return err
 	}

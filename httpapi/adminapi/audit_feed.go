@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -61,6 +62,9 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 		if err := a.recheckAccess(r); err != nil {
 			return err
 		}
+		if err := a.awaitPlace(r); err != nil {
+			return err
+		}
 		q.After = p.Position
 	}
 }
@@ -68,6 +72,7 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 // awaitAuditRows reports whether the log's end moves before the deadline, and before the node stops.
 func (a *api) awaitAuditRows(r *request, log string, end uint64, deadline time.Time) bool {
 	for time.Now().Before(deadline) {
+		fairshare.StepAside(r.ctx)
 		select {
 		case <-r.ctx.Done():
 			return false

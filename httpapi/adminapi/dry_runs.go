@@ -271,14 +271,27 @@ func (d *DryRuns) Divert(routes []httpapi.Route) {
 	}
 }
 
+// admitCaller finds the caller of a dry run, and waits for its turn.
+func (d *DryRuns) admitCaller(c *fasthttp.RequestCtx) (*access.Caller, *state.View, error) {
+	caller, v, err := d.findCaller(c, state.Linearizable)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = httpapi.AwaitCostlyPlace(c, caller.Tenant, caller.ID, func() (err error) {
+		caller, v, err = d.findCaller(c, state.Stale)
+		return err
+	})
+	return caller, v, err
+}
+
 // findCaller checks the token against the real state, where it may have been revoked since a fork. The fork's handler
 // then authenticates the caller as usual, with the proof of possession.
-func (d *DryRuns) findCaller(c *fasthttp.RequestCtx) (*access.Caller, *state.View, error) {
+func (d *DryRuns) findCaller(c *fasthttp.RequestCtx, freshness state.Freshness) (*access.Caller, *state.View, error) {
 	presented, err := access.PresentedToken(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	v, err := access.AwaitView(httpapi.Context(c), d.View, state.Linearizable)
+	v, err := access.AwaitView(httpapi.Context(c), d.View, freshness)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -296,7 +309,7 @@ func (d *DryRuns) findCaller(c *fasthttp.RequestCtx) (*access.Caller, *state.Vie
 }
 
 func (d *DryRuns) serve(c *fasthttp.RequestCtx, route *httpapi.Route) error {
-	caller, v, err := d.findCaller(c)
+	caller, v, err := d.admitCaller(c)
 	if err != nil {
 		return err
 	}

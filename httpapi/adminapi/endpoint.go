@@ -116,6 +116,9 @@ func (a *api) serve(e *endpoint, r *request) error {
 		return err
 	}
 
+	if err := a.awaitPlace(r); err != nil {
+		return err
+	}
 	err = httpapi.ReadLargeBody(r.RequestCtx, func() error {
 		if err := a.recheckAccess(r); err != nil {
 			return err
@@ -182,6 +185,16 @@ func (r *request) checkTenantAccess(e *endpoint) error {
 		return errNoTenant
 	}
 	return r.checkNotSuspended(r.tenant)
+}
+
+// awaitPlace waits for the caller's turn, if the request is costly. r.view was confirmed before, so this node's own is as recent.
+func (a *api) awaitPlace(r *request) error {
+	return httpapi.AwaitPlace(r.RequestCtx, r.caller.Tenant, r.caller.ID, func() (err error) {
+		if r.view, err = a.View(r.ctx, state.Stale); err != nil {
+			return err
+		}
+		return a.recheckInView(r)
+	})
 }
 
 // recheckAccess authenticates the caller again after a wait, and updates r.view and r.caller.

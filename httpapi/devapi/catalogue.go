@@ -28,15 +28,26 @@ func (a *api) serveStranger(e *endpoint, r *request, refusal error) (err error) 
 	if r.view, err = a.viewOf(r.ctx); err != nil {
 		return err
 	}
-	isOpen, err := r.view.HasPublicCatalogue(httpapi.TenantID(r.RequestCtx))
-	if err != nil {
-		return err
-	}
-	if !isOpen {
+	checkOpen := func() error {
+		if isOpen, err := r.view.HasPublicCatalogue(httpapi.TenantID(r.RequestCtx)); isOpen || err != nil {
+			return err
+		}
 		return refusal
 	}
-
+	if err := checkOpen(); err != nil {
+		return err
+	}
 	if err := r.parseQuery(e); err != nil {
+		return err
+	}
+
+	err = httpapi.AwaitPlace(r.RequestCtx, "", "", func() (err error) {
+		if r.view, err = a.View(r.ctx, state.Stale); err != nil { // no older than the confirmed one
+			return err
+		}
+		return checkOpen()
+	})
+	if err != nil {
 		return err
 	}
 	return e.serve(r)

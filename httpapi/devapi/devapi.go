@@ -179,6 +179,20 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		if err != nil {
 			return err
 		}
+		if caller == nil {
+			return errToken
+		}
+
+		err = httpapi.AwaitPlace(c, caller.Tenant, caller.ID, func() (err error) {
+			if r.view, err = a.View(r.ctx, state.Stale); err != nil { // no older than the confirmed one
+				return err
+			}
+			caller, err = r.recheck(r.view)
+			return err
+		})
+		if err != nil {
+			return err
+		}
 		return a.serveCaller(e, *r, caller)
 	})
 }

@@ -126,6 +126,16 @@ func (x *call) authenticate() error {
 	}
 	actor := "scim " + x.Source.GetName()
 	httpapi.NoteCaller(x.ctx, id, actor, true)
+	err = httpapi.AwaitPlace(x.http, id, actor, func() (err error) {
+		if x.View, err = x.deps.View(x.ctx, state.Stale); err != nil { // no older than the confirmed one
+			return err
+		}
+		x.Source, err = findSource(x.View, shared, id, token)
+		return err
+	})
+	if err != nil {
+		return err
+	}
 	recheck := &authz.Recheck{Authenticate: func(v *state.View) error {
 		_, err := findSource(v, shared, id, token)
 		return err

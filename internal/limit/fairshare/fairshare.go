@@ -12,6 +12,7 @@
 package fairshare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -85,6 +86,32 @@ func (l *Queue) LimitWait(maxWait time.Duration, safeLength int) *Queue {
 // failure.
 func (l *Queue) AcquireSlot(ctx context.Context, tenantID string, cost uint64) (leave func(), err error) {
 	return l.AcquireSlotFor(ctx, tenantID, "", cost)
+}
+
+// TryAcquireSlot is AcquireSlot without the wait. It returns nil if the tenant cannot have a slot at once.
+func (l *Queue) TryAcquireSlot(tenantID string, cost uint64) (leave func()) {
+	if l == nil {
+		return func() {}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := cmp.Or(l.tenants[tenantID], &tenant{name: tenantID})
+	if !l.mayTake(t) {
+		return nil
+	}
+	l.tenants[tenantID] = t
+	l.takeSlot(t, cost)
+	return func() { l.releaseSlot(t) }
+}
+
+// HolderKey is the context key of a value with a method StepAside, by which a request holds a slot for computing.
+type HolderKey struct{}
+
+// StepAside gives up the slot that the request in ctx holds for computing, if any, because it is about to wait.
+func StepAside(ctx context.Context) {
+	if holder, ok := ctx.Value(HolderKey{}).(interface{ StepAside() }); ok {
+		holder.StepAside()
+	}
 }
 
 // CallerKey is the context key of a string that names the caller of a request, such as a client or an address.

@@ -27,6 +27,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/tracing"
 )
 
@@ -255,6 +256,7 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 	if access.RootCAs != nil {
 		c = c.WithTLS(TLS{RootCAs: access.RootCAs, Certificate: c.tls.Certificate})
 	}
+	fairshare.StepAside(ctx)
 	resp, err := tracing.Send(req, c.http.Do)
 	if err != nil {
 		return nil, classifyFailure(err)

@@ -72,7 +72,9 @@ const client = new QueryClient({
   defaultOptions: {
     queries: {
       staleTime: 5_000,
-      retry: (times, error) => times < 3 && error instanceof Problem && (error.status === 0 || error.status === 503),
+      // send has already repeated what a node itself has refused.
+      retry: (times, error) =>
+        times < 3 && error instanceof Problem && (error.status === 0 || (error.status === 503 && error.code !== 'temporarily_unavailable')),
       retryDelay: (n) => 500 * 2 ** n,
     },
   },

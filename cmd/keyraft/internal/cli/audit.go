@@ -93,7 +93,7 @@ func newAuditExportCommand(c console, dial dialer) *cobra.Command {
 }
 
 func (a *api) exportAuditLog(cmd *cobra.Command, to io.Writer) error {
-	resp, err := a.openStream(cmd.Context(), withAuditFilters(cmd, admin.ExportAudit(nil).Request), nil, -1)
+	resp, err := a.openDownload(cmd.Context(), withAuditFilters(cmd, admin.ExportAudit(nil).Request))
 	if err != nil {
 		return err
 	}

@@ -297,7 +297,7 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 	return a.callCreatingMissing(ctx, r)
 }
 
-// callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election, and moves on to the
+// callPatiently retries a 503 with Retry-After for a limited time, to outlast an election or a full queue, and moves on to the
 // next node of a list. Retries use the same Idempotency-Key.
 func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
 	a.chooseNode(ctx)
@@ -310,7 +310,7 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 	for tries := 1; ; tries++ {
 		node := a.currentNode()
 		answer, err := a.onlyAt(node).callAtRightNode(ctx, r, key)
-		if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusServiceUnavailable && refusal.retryAfter >= 0 {
+		if refusal, ok := errors.AsType[*apiError](err); ok && refusal.asksToRetry() {
 			unavailable = refusal
 		} else if !mayTryElsewhere(err) || ctx.Err() != nil {
 			return answer, err
@@ -323,17 +323,28 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 		if unavailable == nil {
 			return nil, err
 		}
+		if err := awaitRetry(ctx, unavailable, deadline); err != nil {
+			return nil, err
+		}
+		unavailable = nil
+	}
+}
 
-		wait := max(unavailable.retryAfter, 100*time.Millisecond)
-		if time.Now().Add(wait).After(deadline) {
-			return nil, unavailable
-		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(wait):
-			unavailable = nil
-		}
+func (e *apiError) asksToRetry() bool {
+	return e.status == http.StatusServiceUnavailable && e.retryAfter >= 0
+}
+
+// awaitRetry waits for as long as the refusal asks. It returns the refusal if that would pass the deadline.
+func awaitRetry(ctx context.Context, refusal *apiError, deadline time.Time) error {
+	wait := max(refusal.retryAfter, 100*time.Millisecond)
+	if time.Now().Add(wait).After(deadline) {
+		return refusal
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(wait):
+		return nil
 	}
 }
 

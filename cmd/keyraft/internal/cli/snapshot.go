@@ -41,6 +41,21 @@ func (s *streamResponse) release() {
 	s.stop()
 }
 
+// openDownload is openStream for a request without a body. It repeats a 503 with Retry-After for a limited time.
+func (a *api) openDownload(ctx context.Context, op admin.Operation) (*streamResponse, error) {
+	deadline := time.Now().Add(a.io.RetryTimeout)
+	for {
+		resp, err := a.openStream(ctx, op, nil, -1)
+		refusal, ok := errors.AsType[*apiError](err)
+		if !ok || !refusal.asksToRetry() {
+			return resp, err
+		}
+		if err := awaitRetry(ctx, refusal, deadline); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // openStream sends a request with a streamed body or response. body may be nil; otherwise it returns a reader
 // of size bytes, which must call alive after each read to reset the idle timeout. A status other than 2xx is
 // an error. The caller must release the response.

@@ -89,7 +89,7 @@ func printStatement(ctx context.Context, a *api, name, month string, deleted del
 	get := admin.Request{Method: http.MethodGet, Path: "/admin/v1/apis/" + admin.EscapeName(name) + "/statement"}
 	get.Query = url.Values{"month": {month}}
 	deleted.addTo(get.Query)
-	resp, err := a.openStream(ctx, get, nil, -1)
+	resp, err := a.openDownload(ctx, get)
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,17 @@ const refused = async (answer: Response) => {
   )
 }
 
-/** send requests a path under this tenant or another prefix. It retries once if the access token has expired. */
+const maxRetries = 3
+/** retryAfter returns the seconds after which a busy node wants the request again, or 0 if it names none or too many to wait for. */
+const retryAfter = (answer: Response) => {
+  const seconds = Number(answer.headers.get('Retry-After'))
+  return answer.status === 503 && seconds > 0 && seconds <= 10 ? seconds : 0
+}
+
+/**
+ * send requests a path under this tenant or another prefix. It retries once if the access token has expired. A read or a dry run
+ * is also repeated when a busy node asks for that.
+ */
 export const send = async (path: string, init: RequestInit = {}, below = base): Promise<Response> => {
   const ask = () =>
     fetch(below + path, {
@@ -83,6 +93,12 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
   try {
     answer = await ask()
     if (answer.status === 401 && path !== '/portal/session' && !tooLongAgo(answer) && (await renew())) answer = await ask()
+    const changesNothing = (init.method ?? 'GET') === 'GET' || /[?&]dry_run=true(&|$)/.test(path)
+    for (let retries = 0; changesNothing && retries < maxRetries && retryAfter(answer); retries++) {
+      const seconds = retryAfter(answer)
+      await new Promise((resume) => setTimeout(resume, seconds * 1000))
+      answer = await ask()
+    }
   } catch (e) {
     if (e instanceof DOMException && e.name === 'AbortError') throw e
     throw new Problem(0, 'unreachable', '')
