@@ -33,6 +33,7 @@ const (
 	slowPlaceWait  = 5 * time.Second
 	assuredWaiters = 64
 	maxPlaceWait   = time.Minute
+	dryRunTimeout  = time.Minute
 	lengthyPlaces  = 4 // of one tenant
 )
 
@@ -94,17 +95,26 @@ func AwaitPlace(c *fasthttp.RequestCtx, tenant, caller string, recheck func() er
 	if r := requestOf(c); r == nil || r.match.route.Cost < Costly {
 		return nil
 	}
-	return AwaitCostlyPlace(c, tenant, caller, recheck)
+	return awaitPlace(c, tenant, caller, recheck)
 }
 
-// AwaitCostlyPlace is AwaitPlace for a request that is costly whatever its route says, such as a dry run.
-func AwaitCostlyPlace(c *fasthttp.RequestCtx, tenant, caller string, recheck func() error) error {
+// AwaitDryRunPlace is AwaitPlace for a dry run, which is costly whatever its route says. It also gets at least dryRunTimeout, since
+// it must itself run all the batches that a real write can leave to the leader.
+func AwaitDryRunPlace(c *fasthttp.RequestCtx, tenant, caller string, recheck func() error) error {
 	r := requestOf(c)
 	if r == nil {
 		return nil
 	}
+	if err := awaitPlace(c, tenant, caller, recheck); err != nil {
+		return err
+	}
+	deadline, _ := r.deadline.Deadline()
+	r.deadline.postpone(max(dryRunTimeout-time.Until(deadline), 0))
+	return nil
+}
 
-	if turnOf(c) == nil {
+func awaitPlace(c *fasthttp.RequestCtx, tenant, caller string, recheck func() error) error {
+	if r := requestOf(c); turnOf(c) == nil {
 		t := &turn{places: r.server.places, share: share{cmp.Or(tenant, TenantID(c)), caller}, isLengthy: r.match.route.Cost == Lengthy}
 		if caller == "" {
 			t.share = share{"strangers of " + t.share.tenant, ClientNetwork(c)}

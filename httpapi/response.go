@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -284,6 +285,20 @@ func writeSCIMError(c *fasthttp.RequestCtx, p *problem) {
 		}
 	}
 	writeError(c, p.status, SCIMContentType, doc)
+}
+
+// NoteUnderWay tells the caller of the request of ctx that its change has yet to reach some subscribers of an API. Only the request's
+// handler may call it. It does nothing if ctx belongs to no request.
+func NoteUnderWay(ctx context.Context, api string) {
+	x, ok := ctx.Value(requestKey{}).(*requestContext)
+	if !ok {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.httpRequest != nil {
+		x.httpRequest.Response.Header.Set("X-Keyraft-Under-Way", url.PathEscape(api))
+	}
 }
 
 type warningKey struct{}

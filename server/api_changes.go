@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 )
 
 // changedAPI returns the API whose subscribers c may concern, or "".
@@ -25,7 +26,8 @@ func changedAPI(c command.Command) (tenant, api string) {
 }
 
 // awaitAPIChange runs the batches that the accepted command c has left, and returns its result with their events. The change is made
-// in any case, so after an error, or when the request needs the rest of its time to answer, it leaves them to ResumeAPIChanges.
+// in any case, so after an error, or when the request needs the rest of its time to answer, it leaves them to ResumeAPIChanges,
+// and tells the caller.
 func (s *Services) awaitAPIChange(ctx context.Context, c command.Command, result command.Result) command.Result {
 	tenant, api := changedAPI(c)
 	if api == "" {
@@ -37,9 +39,12 @@ func (s *Services) awaitAPIChange(ctx context.Context, c command.Command, result
 		defer cancel()
 	}
 
-	for ctx.Err() == nil {
+	for {
 		change, err := s.node.LocalView().APIChange(tenant, api)
-		if err != nil || change == nil {
+		if err == nil && change == nil {
+			return result
+		}
+		if err != nil || ctx.Err() != nil {
 			break
 		}
 		batch, err := s.continueAPIChange(ctx, change)
@@ -50,6 +55,7 @@ func (s *Services) awaitAPIChange(ctx context.Context, c command.Command, result
 		result.Head = batch.Head
 		result.Index = batch.Index
 	}
+	httpapi.NoteUnderWay(ctx, api)
 	return result
 }
 

@@ -43,6 +43,7 @@ type apiBody struct {
 	Enabled     *bool            `json:"enabled,omitempty"`
 	Warnings    []string         `json:"warnings,omitempty"`    // read-only
 	Unconfirmed bool             `json:"unconfirmed,omitempty"` // read-only
+	UnderWay    bool             `json:"under_way,omitempty"`   // read-only
 	OpenAPI     *documentBody    `json:"openapi,omitempty"`     // not in lists, for which it would take too long
 	OwnerName   string           `json:"owner_name,omitempty"`  // read-only
 	apiAccess
@@ -222,6 +223,8 @@ func (r *request) ownVersion(stored *state.API) *state.API {
 func (r *request) apiRow(stored *state.API) row[apiBody] {
 	b := apiBodyOf(r.view, r.ownVersion(stored))
 	b.Unconfirmed = stored.AwaitsConfirmation()
+	change, _ := r.view.APIChange(r.tenant, stored.GetName()) // a failed read fails the request
+	b.UnderWay = change != nil
 	if b.Owner != "" && r.mayDecideFor(stored.GetName()) {
 		owner, _ := r.view.User(r.tenant, b.Owner) // nil for a client or a group
 		b.OwnerName = owner.GetUsername()

@@ -277,7 +277,7 @@ func (d *DryRuns) admitCaller(c *fasthttp.RequestCtx) (*access.Caller, *state.Vi
 	if err != nil {
 		return nil, nil, err
 	}
-	err = httpapi.AwaitCostlyPlace(c, caller.Tenant, caller.ID, func() (err error) {
+	err = httpapi.AwaitDryRunPlace(c, caller.Tenant, caller.ID, func() (err error) {
 		caller, v, err = d.findCaller(c, state.Stale)
 		return err
 	})

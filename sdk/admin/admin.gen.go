@@ -152,8 +152,11 @@ type API struct {
 	TokenHeader string `json:"token_header,omitzero"`
 
 	// Unconfirmed Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force
-	Unconfirmed *bool  `json:"unconfirmed,omitzero"`
-	Version     string `json:"version,omitzero"`
+	Unconfirmed *bool `json:"unconfirmed,omitzero"`
+
+	// UnderWay Read-only. The last change has yet to reach some subscribers. Until it has, the API takes no other change, and gateways refuse a new version
+	UnderWay *bool  `json:"under_way,omitzero"`
+	Version  string `json:"version,omitzero"`
 
 	// Visibility Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other
 	Visibility string `json:"visibility,omitzero"`
@@ -506,8 +509,11 @@ type APIMembers struct {
 	TokenHeader string `json:"token_header,omitzero"`
 
 	// Unconfirmed Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force
-	Unconfirmed *bool  `json:"unconfirmed,omitzero"`
-	Version     string `json:"version,omitzero"`
+	Unconfirmed *bool `json:"unconfirmed,omitzero"`
+
+	// UnderWay Read-only. The last change has yet to reach some subscribers. Until it has, the API takes no other change, and gateways refuse a new version
+	UnderWay *bool  `json:"under_way,omitzero"`
+	Version  string `json:"version,omitzero"`
 
 	// Visibility Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other
 	Visibility string `json:"visibility,omitzero"`

@@ -12,6 +12,23 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
+func TestANewVersionSaysThatItIsUnderWay(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders"}`)
+	for i := range 500 {
+		holder := subscription.OfClient(7, fmt.Sprint(i))
+		w.mustApply(&command.PutSubscription{
+			Subscription: &state.Subscription{Tenant: "default", Api: "orders", Holder: holder, Granted: &state.Terms{}},
+		})
+	}
+
+	w.mustApply(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "next", Succeeds: "orders", EveryKeyManager: true}})
+	assert.Equal(t, true, w.expectJSON(200, "GET", "/admin/v1/apis/next", "")["under_way"])
+	require.NoError(t, w.svc.ResumeAPIChanges(t.Context()))
+	assert.NotContains(t, w.expectJSON(200, "GET", "/admin/v1/apis/next", ""), "under_way")
+}
+
 func TestTheLeaderFinishesADeletionWhoseRequestHasDied(t *testing.T) {
 	t.Parallel()
 	const orders, receipt = "/admin/v1/apis/orders", "/admin/v1/receipt?timeout=1ms"

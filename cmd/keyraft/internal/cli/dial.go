@@ -266,6 +266,7 @@ type request struct {
 	basic        bool                // the Authorization header holds a client's credentials, not the admin token
 	ifMatch      string              // the If-Match header, if any
 	etag         *string             // if set, it receives the ETag of the response
+	underWay     *string             // if set, it receives the escaped name of the API that the write is still changing
 }
 
 // optional returns nil for the zero value, so that a request leaves the field out.
@@ -291,10 +292,17 @@ func (a *api) send(ctx context.Context, op admin.Operation) (json.RawMessage, er
 
 // call sends a request and returns the JSON body of a 2xx response, or nil if the body is empty.
 func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
+	send := a.callCreatingMissing
 	if len(a.edits) > 0 && (r.method == http.MethodPatch || r.method == http.MethodPut) {
-		return a.callWithStoredLists(ctx, r)
+		send = a.callWithStoredLists
 	}
-	return a.callCreatingMissing(ctx, r)
+
+	r.underWay = new(string)
+	answer, err := send(ctx, r)
+	if err != nil || *r.underWay == "" {
+		return answer, err
+	}
+	return a.awaitAPIChange(ctx, *r.underWay, answer)
 }
 
 // callPatiently retries a 503 with Retry-After for a limited time, to outlast an election or a full queue, and moves on to the
@@ -388,6 +396,9 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	}
 	if r.etag != nil {
 		*r.etag = resp.Header.Get("ETag")
+	}
+	if r.underWay != nil && a.dryRun == "" && !req.URL.Query().Has("dry_run") {
+		*r.underWay = cmp.Or(resp.Header.Get("X-Keyraft-Under-Way"), *r.underWay)
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
 
