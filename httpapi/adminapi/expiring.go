@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -178,7 +179,7 @@ func (s *expirySearch) addTenant(ctx context.Context, tenant string) error {
 	return errors.Join(
 		visitRows(ctx, tenant, listClients, s.addClient),
 		visitRows(ctx, tenant, listAPIKeys, s.addAPIKey),
-		visitRows(ctx, tenant, s.view.ListApplications, s.addApplication),
+		s.addExternalKeys(ctx, tenant),
 	)
 }
 
@@ -226,14 +227,26 @@ func (s *expirySearch) addAPIKey(k *state.APIKey) error {
 	return nil
 }
 
-func (s *expirySearch) addApplication(app *state.Application) error {
-	keys, err := s.view.ApplicationKeys(app.GetTenant(), app.GetId())
-	for _, k := range keys {
-		if k.GetKeyManagerId() != 0 { // the other keys are clients here
-			s.add(k.GetTenant(), Expiring{Kind: "application_key", ID: app.GetId(), Detail: k.GetConsumerKey(), ExpiresAt: k.GetSecretExpiresAt()})
+// addExternalKeys adds the application keys at other key managers. Those at the built-in one are clients here.
+func (s *expirySearch) addExternalKeys(ctx context.Context, tenant string) error {
+	for _, m := range s.view.KeyManagers(tenant) {
+		if m.GetId() == 0 {
+			continue
+		}
+		refs, err := s.view.KeysAt(m.GetId(), tenant, math.MaxInt)
+		if err != nil {
+			return err
+		}
+
+		for _, ref := range refs {
+			k, err := s.view.ApplicationKey(tenant, ref.Application, ref.Key)
+			if err := cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+			s.add(tenant, Expiring{Kind: "application_key", ID: ref.Application, Detail: k.GetConsumerKey(), ExpiresAt: k.GetSecretExpiresAt()})
 		}
 	}
-	return err
+	return nil
 }
 
 func (s *expirySearch) addKeys(tenant string) {
