@@ -38,6 +38,7 @@ type membership struct {
 	gossiper    *gossiper
 	removal     *removal
 	locator     *locator
+	snapshotter *snapshotter
 
 	healthySince sync.Map // raft.ServerID → time.Duration
 	// voting is full while a node is promoted, or demoted and removed. Its holder waits for other nodes, and a
@@ -164,6 +165,9 @@ func (m *membership) addServer(req *peer.ChangeRequest) error {
 	}
 	if err := m.locator.prepareAddress(req.GetNodeId(), req.GetAddress()); err != nil {
 		return err
+	}
+	if have == nil {
+		m.snapshotter.prepareJoin()
 	}
 	id, addr := raft.ServerID(req.GetNodeId()), raft.ServerAddress(req.GetAddress())
 	return wrapUnavailable(m.group.raft.AddNonvoter(id, addr, 0, changeTimeout).Error()) // a voter stays a voter

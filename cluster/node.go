@@ -237,7 +237,7 @@ func newNode(cfg Config) *Node {
 	n.locator = &locator{env: e, group: n.group, integrity: n.integrity, reader: n.reader, removal: n.removal}
 	n.membership = &membership{
 		env: e, group: n.group, writer: n.writer, transferrer: n.transferrer, gossiper: n.gossiper, removal: n.removal, locator: n.locator,
-		voting: make(chan struct{}, 1),
+		snapshotter: n.snapshotter, voting: make(chan struct{}, 1),
 	}
 	n.admission = &admission{
 		env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, certificates: n.certificates, removal: n.removal,

@@ -48,6 +48,25 @@ func (s *snapshotter) snapshotLoop(ctx context.Context) {
 	}
 }
 
+// A new member gets a fresh snapshot if the log has grown by a part of its usual size, and the state is so small that the join need
+// not wait long for it.
+const (
+	joinLogDivisor = 64
+	maxJoinState   = 64 << 20 // bytes
+)
+
+// prepareJoin spares a new member the replay of a long log, which takes several times as long as to install the state. Raft sends a
+// snapshot only once the log has lost its start, which needs more entries than it retains.
+func (s *snapshotter) prepareJoin() {
+	isLong := s.folder.adapter.bytes.Load() >= s.cfg.SnapshotLog/joinLogDivisor && s.group.raft.LastIndex() > s.cfg.TrailingLogs
+	if !isLong || s.fsm.Stats().DiskBytes > maxJoinState || s.group.transport.HasSentSnapshot(catchUpTime) {
+		return
+	}
+	if err := s.takeSnapshot(); err != nil {
+		s.log.Warn("a snapshot failed; the new node replays the log instead", "error", err)
+	}
+}
+
 // Snapshot takes a raft snapshot now, so that raft can truncate its log.
 func (n *Node) Snapshot() error { return n.snapshotter.takeSnapshot() }
 

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,24 @@ func snapshot(t *testing.T, n *testcluster.Node) {
 	if err := n.Snapshot(); err != nil {
 		t.Fatalf("snapshot at %s: %v", n.Name, err)
 	}
+}
+
+func TestANewNodeInstallsTheStateInsteadOfReplayingALongLog(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		var applied atomic.Int64
+		count := func(node string, _ uint64) {
+			if node == "x1" {
+				applied.Add(1)
+			}
+		}
+		c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 50, LogBytes: 256 << 10, BeforeApply: count})
+		revokeMany(t, c.Nodes()[0], "long", 200)
+
+		assertRevokedAt(t, c.JoinNode("x1", false), "long-3")
+		assert.Less(t, applied.Load(), int64(50))
+		c.EqualChecksums()
+	})
 }
 
 // TestCompactedEntriesSurviveACrash checks that entries compacted after a snapshot are durable in the state.

@@ -40,6 +40,7 @@ type Options struct {
 	Staleness time.Duration // 0: the default
 	Jobs      []cluster.Job
 	Trailing  uint64        // log entries retained after a snapshot; 0: the default
+	LogBytes  int64         // of log after which a snapshot is taken; 0: the default
 	Write     time.Duration // write timeout; 0: the default
 	// LogFault is called before each write of a node's log store, BeforeApply
 	// before each entry that it applies.
@@ -211,7 +212,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 		Keyring: n.c.keys, HeartbeatTimeout: n.c.opts.Heartbeat, ElectionTimeout: n.c.opts.Heartbeat,
 		StalenessBound: n.c.opts.Staleness, Jobs: n.c.opts.Jobs, Version: "test", Storage: n.c.opts.Storage,
 		Logger:       newLogger(n.Name),
-		TrailingLogs: n.c.opts.Trailing, WriteTimeout: n.c.opts.Write,
+		TrailingLogs: n.c.opts.Trailing, SnapshotLog: n.c.opts.LogBytes, WriteTimeout: n.c.opts.Write,
 		Fatal: func(err error) {
 			if !ended.Load() {
 				fatal <- err
