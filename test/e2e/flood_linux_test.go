@@ -102,7 +102,7 @@ func fillLargeTenant(w *testEnv, at *node) {
 // start floods the large tenant until stop is called. Each answer must be a success, or a 503 with Retry-After.
 func (f flood) start(w *testEnv, at *node) (stop func() (served, refused int64)) {
 	ctx, cancel := context.WithCancel(w.t.Context())
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: floodConnections}}
+	client := &http.Client{Transport: &http.Transport{MaxConnsPerHost: floodConnections, MaxIdleConnsPerHost: floodConnections}}
 	var served, refused atomic.Int64
 	var all sync.WaitGroup
 	w.t.Cleanup(func() { cancel(); all.Wait() })
