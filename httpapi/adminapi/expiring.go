@@ -243,7 +243,8 @@ func (s *expirySearch) addExternalKeys(ctx context.Context, tenant string) error
 			if err := cmp.Or(err, ctx.Err()); err != nil {
 				return err
 			}
-			s.add(tenant, Expiring{Kind: "application_key", ID: ref.Application, Detail: k.GetConsumerKey(), ExpiresAt: k.GetSecretExpiresAt()})
+			end := k.GetSecretExpiresAt()
+			s.add(tenant, Expiring{Kind: "application_key", ID: ref.Application, Detail: k.GetConsumerKey(), ExpiresAt: end})
 		}
 	}
 	return nil
