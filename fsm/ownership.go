@@ -4,7 +4,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // maxOwnership is the maximum encoded size of an ownership record in bytes.
@@ -25,7 +24,7 @@ func (s step) putOwnership(c *command.PutOwnership) command.Result {
 	}
 	next.CreatedAt = old.GetCreatedAt()
 	if old == nil {
-		if s.CountOwnerships(next.GetTenant()) >= state.MaxOwnerships {
+		if !s.HasRoomForOwnership(next.GetTenant()) {
 			return command.Result{Reject: command.NotReady}
 		}
 		next.CreatedAt = s.now

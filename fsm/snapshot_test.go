@@ -171,6 +171,7 @@ func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	n.addPopularAPI().must(deletePopular()) // the filled node has no change under way, which would refuse restores
 	n.must(n.fillAuditBlock(t, "default"))
 	n.must(&command.SetFeatureLevel{Level: command.Level})
+	n.must(&command.PutOwnership{Ownership: ownership("Role/counted")})
 	_, seen := blockBoundaries(t, n.snapshot())
 	for _, table := range state.Tables() {
 		assert.True(t, seen[table.Number], "table %q (%#x) is not in the snapshot; add a row to the test state above", table.Name, table.Number)

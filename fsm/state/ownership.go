@@ -6,8 +6,11 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// MaxOwnerships limits the ownership records of a tenant.
-const MaxOwnerships = 10_000
+// Limits of the ownership records of a tenant.
+const (
+	MaxOwnerships         = 100_000
+	MaxOwnershipsAtLevel1 = 10_000
+)
 
 // IsOwnershipOfAPI reports whether the ownership record of this name belongs to an API.
 func IsOwnershipOfAPI(name string) bool { return strings.HasPrefix(name, "API/") }
@@ -22,17 +25,38 @@ func (b *Batch) Ownership(tenant, name string) *Ownership {
 	return readRecord[Ownership](b, storage.Key(tableOwnerships, tenant, name))
 }
 
-// CountOwnerships returns the number of a tenant's ownership records.
-func (b *Batch) CountOwnerships(tenant string) int {
-	return len(must(lastParts(b.w.Scan, tableOwnerships, "", MaxOwnerships, tenant)))
+// HasRoomForOwnership reports whether a tenant may get another ownership record.
+func (b *Batch) HasRoomForOwnership(tenant string) bool {
+	if b.Counters().Level < 2 {
+		return b.countOwnerships(tenant) < MaxOwnershipsAtLevel1
+	}
+	return b.countOwnerships(tenant) < MaxOwnerships
+}
+
+// countOwnerships goes through the records only if they are from level 1, or from a backup of it, and none has come or gone since.
+func (b *Batch) countOwnerships(tenant string) uint64 {
+	if count := readRecord[OwnershipCount](b, storage.Key(tableOwnershipCounts, tenant)); count != nil {
+		return count.GetRecords()
+	}
+	return uint64(len(must(lastParts(b.w.Scan, tableOwnerships, "", MaxOwnerships, tenant))))
+}
+
+func (b *Batch) setOwnershipCount(tenant string, records uint64) {
+	b.set(storage.Key(tableOwnershipCounts, tenant), encode(&OwnershipCount{Records: records}), nil)
 }
 
 // PutOwnership writes an ownership record.
 func (b *Batch) PutOwnership(o *Ownership) {
+	if b.Counters().Level >= 2 && b.Ownership(o.GetTenant(), o.GetName()) == nil {
+		b.setOwnershipCount(o.GetTenant(), b.countOwnerships(o.GetTenant())+1)
+	}
 	b.set(storage.Key(tableOwnerships, o.GetTenant(), o.GetName()), encode(o), nil)
 }
 
-// DeleteOwnership removes an ownership record.
+// DeleteOwnership removes an ownership record, which must exist.
 func (b *Batch) DeleteOwnership(tenant, name string) {
+	if b.Counters().Level >= 2 {
+		b.setOwnershipCount(tenant, b.countOwnerships(tenant)-1)
+	}
 	b.delete(storage.Key(tableOwnerships, tenant, name))
 }

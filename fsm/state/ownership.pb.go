@@ -148,6 +148,51 @@ func (x *Ownership) GetByDeveloper() string {
 	return ""
 }
 
+// OwnershipCount counts a tenant's ownership records. The row exists from their first change at feature level 2 on.
+type OwnershipCount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Records       uint64                 `protobuf:"varint,420,opt,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnershipCount) Reset() {
+	*x = OwnershipCount{}
+	mi := &file_fsm_state_ownership_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnershipCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnershipCount) ProtoMessage() {}
+
+func (x *OwnershipCount) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_ownership_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnershipCount.ProtoReflect.Descriptor instead.
+func (*OwnershipCount) Descriptor() ([]byte, []int) {
+	return file_fsm_state_ownership_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *OwnershipCount) GetRecords() uint64 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
 var File_fsm_state_ownership_proto protoreflect.FileDescriptor
 
 const file_fsm_state_ownership_proto_rawDesc = "" +
@@ -168,7 +213,9 @@ const file_fsm_state_ownership_proto_rawDesc = "" +
 	"\vby_operator\x18\t \x01(\bR\n" +
 	"byOperator\x12!\n" +
 	"\fby_developer\x18\n" +
-	" \x01(\tR\vbyDeveloperB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	" \x01(\tR\vbyDeveloper\"+\n" +
+	"\x0eOwnershipCount\x12\x19\n" +
+	"\arecords\x18\xa4\x03 \x01(\x04R\arecordsB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_ownership_proto_rawDescOnce sync.Once
@@ -182,9 +229,10 @@ func file_fsm_state_ownership_proto_rawDescGZIP() []byte {
 	return file_fsm_state_ownership_proto_rawDescData
 }
 
-var file_fsm_state_ownership_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_fsm_state_ownership_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_fsm_state_ownership_proto_goTypes = []any{
-	(*Ownership)(nil), // 0: keyraft.state.v1.Ownership
+	(*Ownership)(nil),      // 0: keyraft.state.v1.Ownership
+	(*OwnershipCount)(nil), // 1: keyraft.state.v1.OwnershipCount
 }
 var file_fsm_state_ownership_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -206,7 +254,7 @@ func file_fsm_state_ownership_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_ownership_proto_rawDesc), len(file_fsm_state_ownership_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   2,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -116,9 +116,10 @@ const (
 	tableRunningUsage          byte = 0x6c
 	tableAPIChanges            byte = 0x6d
 	tableUsageBooks            byte = 0x6e
+	tableOwnershipCounts       byte = 0x70
 
 	// lastTable is the highest table number.
-	lastTable = tableUsageBooks
+	lastTable = tableOwnershipCounts
 )
 
 // memoryForm says whether the rows of a table are held in memory as well as on disk, and how.
@@ -343,6 +344,8 @@ var tables = []Table{
 		Restore: RestoreBoth, content: holdsHistory, owner: perTenant},
 	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{},
 		Restore: RestoreBackup, content: holdsConfig, owner: perTenant},
+	{Number: tableOwnershipCounts, Name: "count of ownerships", Key: "tenant", Record: &OwnershipCount{},
+		Restore: RestoreBackup, content: holdsHistory, owner: perTenant},
 	{Number: tableTeamDepartures, Name: "team departure", Key: "tenant|team|user", Record: &TeamDeparture{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
 	{Number: tableDeletions, Name: "deletion", Key: "tenant|kind|id", Record: &Deletion{},
