@@ -34,12 +34,16 @@ type applicationList struct {
 }
 
 func (c *cluster) listApplications(ctx context.Context, tenant string) (applicationList, error) {
-	if list, ok := c.applications[tenant]; ok {
-		return list, nil
-	}
+	list, err := c.applications.get(tenant, func() (applicationList, error) { return c.readApplications(ctx, tenant) })
+	return list, ignoreStatus(err, http.StatusNotFound) // the tenant does not exist yet
+}
+
+func (c *cluster) forgetApplications() { c.applications = new(memo[applicationList]) }
+
+func (c *cluster) readApplications(ctx context.Context, tenant string) (applicationList, error) {
 	all, err := listAll[object](ctx, c, findKind(kindApplication).collectionPath(tenant))
 	if err != nil {
-		return applicationList{}, ignoreStatus(err, http.StatusNotFound) // the tenant does not exist yet
+		return applicationList{}, err
 	}
 	isAdmin, err := c.isAdmin(ctx, tenant)
 	if err != nil {
@@ -55,7 +59,6 @@ func (c *cluster) listApplications(ctx context.Context, tenant string) (applicat
 			list.idsOf[name] = append(list.idsOf[name], id)
 		}
 	}
-	c.applications[tenant] = list
 	return list, nil
 }
 
@@ -79,7 +82,7 @@ func (c *cluster) resolveApplication(ctx context.Context, tenant, text string) (
 	if err != nil {
 		return text, true, ignoreStatus(err, http.StatusForbidden) // an API developer has only IDs
 	}
-	if c.applications[tenant].hasID[text] {
+	if c.applications.peek(tenant).hasID[text] {
 		return text, true, nil
 	}
 	id, err = c.findApplication(ctx, at.tenant, at.name)

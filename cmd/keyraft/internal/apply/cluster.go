@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Request is one call of the admin API.
@@ -38,7 +39,8 @@ type Refusal struct {
 // Error returns the text.
 func (r *Refusal) Error() string { return r.Text }
 
-// Caller sends a request with the user's credentials. It returns a *Refusal if the status is not 2xx.
+// Caller sends a request with the user's credentials. It returns a *Refusal if the status is not 2xx. It must be
+// safe for concurrent use.
 type Caller func(ctx context.Context, r Request) (Response, error)
 
 func hasStatus(err error, status ...int) bool {
@@ -58,9 +60,41 @@ func ignoreStatus(err error, status ...int) error {
 type cluster struct {
 	call         Caller
 	schemas      schemas
-	applications map[string]applicationList // by tenant; cleared when an application changes
+	applications *memo[applicationList] // forgotten when applications have changed
 	connectors   []connector
-	admins       map[string]bool // by tenant: whether the caller administers it
+	admins       *memo[bool] // whether the caller administers the tenant
+}
+
+// memo remembers one value for each tenant. It is safe for concurrent use.
+type memo[T any] struct {
+	mu     sync.Mutex
+	values map[string]T
+}
+
+// get calls read unless it has succeeded for the tenant before.
+func (m *memo[T]) get(tenant string, read func() (T, error)) (T, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if value, ok := m.values[tenant]; ok {
+		return value, nil
+	}
+
+	value, err := read()
+	if err != nil {
+		return value, err
+	}
+	if m.values == nil {
+		m.values = map[string]T{}
+	}
+	m.values[tenant] = value
+	return value, nil
+}
+
+// peek returns the value that get has read, or else the zero value.
+func (m *memo[T]) peek(tenant string) T {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.values[tenant]
 }
 
 // connector is a type of key manager, with the members of its "connection".
@@ -91,7 +125,7 @@ func (f connectorField) isText() bool { return f.Kind != "flag" && f.Kind != "nu
 
 // connect reads the server's OpenAPI document. It describes the members that this very server accepts.
 func connect(ctx context.Context, call Caller) (*cluster, error) {
-	c := &cluster{call: call, applications: map[string]applicationList{}, admins: map[string]bool{}}
+	c := &cluster{call: call, applications: new(memo[applicationList]), admins: new(memo[bool])}
 	answer, err := call(ctx, Request{Method: http.MethodGet, Path: "/openapi.json"})
 	if err != nil {
 		return nil, fmt.Errorf("read the description of the API: %w", err)
@@ -118,14 +152,13 @@ func (c *cluster) get(ctx context.Context, path string, into any) error {
 
 // isAdmin reports whether the caller is an administrator, and not only a developer of APIs or applications.
 func (c *cluster) isAdmin(ctx context.Context, tenant string) (bool, error) {
-	if _, isKnown := c.admins[tenant]; !isKnown {
+	return c.admins.get(tenant, func() (bool, error) {
 		err := c.get(ctx, findKind(kindGroup).collectionPath(tenant)+"?limit=1", new(object))
 		if err := ignoreStatus(err, http.StatusForbidden, http.StatusNotFound); err != nil {
 			return false, err
 		}
-		c.admins[tenant] = !hasStatus(err, http.StatusForbidden)
-	}
-	return c.admins[tenant], nil
+		return !hasStatus(err, http.StatusForbidden), nil
+	})
 }
 
 // listAll reads every page of a list.

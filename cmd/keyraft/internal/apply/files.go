@@ -20,7 +20,7 @@ import (
 
 const (
 	maxFileBytes = 64 << 20
-	// maxDepth limits the nesting of folders and of YAML values. It ends loops of links and of aliases.
+	// maxDepth limits the nesting of folders and of YAML values. It ends loops of aliases.
 	maxDepth = 32
 	// maxValues limits the values of one document after its aliases are expanded.
 	maxValues = 100_000
@@ -80,7 +80,8 @@ type Folder struct {
 	variables Variables
 	problems  Problems
 
-	openAPIFiles []string // found among the files
+	openAPIFiles []string          // found among the files
+	folders      map[string]string // the path by which each was read, by its path without links
 }
 
 // Load reads YAML files. A path is a file, a folder that is searched for *.yaml and *.yml, or "-" for stdin.
@@ -88,7 +89,7 @@ type Folder struct {
 //
 // The error is of type Problems.
 func Load(paths []string, stdin io.Reader, tenant string, variables Variables) (*Folder, error) {
-	f := &Folder{tenant: tenant, variables: variables, kept: map[identity]bool{}}
+	f := &Folder{tenant: tenant, variables: variables, kept: map[identity]bool{}, folders: map[string]string{}}
 	if tenant == "" {
 		f.tenant = defaultTenant
 	}
@@ -127,9 +128,12 @@ func (f *Folder) readPath(path string, depth int) {
 	case err != nil:
 		f.problems.add(path, "cannot be read: %v", errors.Unwrap(err))
 	case depth > maxDepth:
-		f.problems.add(path, "folders are nested too deeply; look for a link to a parent folder")
+		f.problems.add(path, "folders are nested more than %d deep; move its files up", maxDepth)
 	case info.IsDir():
 		f.hasFolder = true
+		if !f.enterFolder(path, depth) {
+			return
+		}
 		entries, err := os.ReadDir(path)
 		if err != nil {
 			f.problems.add(path, "cannot be read: %v", errors.Unwrap(err))
@@ -148,6 +152,28 @@ func (f *Folder) readPath(path string, depth int) {
 		defer func() { _ = file.Close() }() // only read
 		f.readStream(path, file)
 	}
+}
+
+// enterFolder reports whether a folder is yet to be read. Links could otherwise lead to it endlessly, or by ever more ways.
+func (f *Folder) enterFolder(path string, depth int) bool {
+	resolved, err := filepath.Abs(path)
+	if err == nil {
+		resolved, err = filepath.EvalSymlinks(resolved)
+	}
+	if err != nil {
+		f.problems.add(path, "cannot be read: %v", err)
+		return false
+	}
+
+	first, wasRead := f.folders[resolved]
+	if !wasRead {
+		f.folders[resolved] = path
+		return true
+	}
+	if below, err := filepath.Rel(first, path); depth > 0 && err == nil && below != "." && filepath.IsLocal(below) {
+		f.problems.add(path, "this leads back to its parent folder %s; remove the link", first)
+	}
+	return false
 }
 
 // onlyInJSON matches the characters that a JSON text may contain, but that YAML refuses or takes for a line break.

@@ -212,7 +212,7 @@ func Kinds() []string {
 
 // findKind returns the kind of this name, or nil.
 func findKind(name string) *kind {
-	if i := slices.Index(Kinds(), name); i >= 0 {
+	if i := slices.IndexFunc(kinds, func(k *kind) bool { return k.name == name }); i >= 0 {
 		return kinds[i]
 	}
 	return nil

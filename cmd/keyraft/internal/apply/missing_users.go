@@ -10,20 +10,20 @@ import (
 // awaitUsers takes out of the plan what needs a user who does not exist. Files describe no users, so an empty cluster
 // lacks the owners that an export names. An API does without its owner, and an agent waits with all that needs it.
 func (p *Plan) awaitUsers(ctx context.Context) error {
-	for _, s := range p.Steps {
+	err := p.inspect(p.Steps, func(p *Plan, s *Step) error {
 		owner := textOf(s.doc.spec, "owner")
 		if !isUser(owner) || s.live != nil && s.live.members["owner"] != nil {
-			continue
+			return nil
 		}
 
 		isThere, err := p.exists(ctx, s.tenant, kindUser, owner)
-		if isThere || hasStatus(err, http.StatusForbidden) {
-			continue
+		if !isThere && err == nil {
+			s.wait("there is no user " + formatValue(owner) + "; create or import her")
 		}
-		if err != nil {
-			return err
-		}
-		s.wait("there is no user " + formatValue(owner) + "; create or import her")
+		return ignoreStatus(err, http.StatusForbidden)
+	})
+	if err != nil {
+		return err
 	}
 
 	for changed := true; changed; {

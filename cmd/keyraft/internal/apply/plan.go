@@ -98,6 +98,10 @@ type Plan struct {
 	newTenants map[string]bool
 	described  map[identity]*Step
 	problems   Problems
+
+	isTrial      bool // its requests go to a dry run
+	needsOrder   bool // a dry run of several steps at once has failed
+	runsTogether bool // such a dry run has passed
 }
 
 // NewPlan checks the documents of f and compares them with the cluster. It changes nothing and reads no secret.
@@ -111,7 +115,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 	case o.Prune && !f.hasFolder:
 		return nil, Problems{"--prune needs the whole folder, because it deletes what the files do not describe; name the folder with -f"}
 	}
-	c, err := connect(ctx, call)
+	c, err := connect(ctx, askOnce(call))
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +124,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{},
 	}
 	stages := []func(context.Context, *Folder) error{
-		p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
+		p.checkDocuments, p.readTenants, p.checkRoom, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
 		p.checkSteps, p.planCopiedSubscriptions,
 	}
 	for _, stage := range stages {
@@ -128,6 +132,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 			return nil, err
 		}
 	}
+	c.call = call
 	return p, nil
 }
 
@@ -197,41 +202,72 @@ func (p *Plan) addNewTenant(ctx context.Context, d *document) error {
 	return nil
 }
 
+// maxOwnerships is the server's limit for a tenant.
+const maxOwnerships = 100_000
+
+// checkRoom refuses a folder whose objects would not all get an ownership record. Deletions make no room, since they come last.
+func (p *Plan) checkRoom(_ context.Context, f *Folder) error {
+	if p.Owner == "" {
+		return nil
+	}
+	count := map[string]int{}
+	for id := range p.records {
+		count[id.tenant]++
+	}
+
+	for _, d := range f.documents {
+		if p.records[d.identify()] != nil {
+			continue
+		}
+		if count[d.tenant]++; count[d.tenant] == maxOwnerships+1 {
+			p.problems.add(d.locate(""), "%s is one too many, as the folders of a tenant can own %d objects; "+
+				"prune some first, or use another tenant", d.target, maxOwnerships)
+		}
+	}
+	return nil
+}
+
 func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
 	for _, d := range f.documents {
 		s := newStep(Create, d.target)
 		s.doc = d
 		s.record = p.records[d.identify()]
-		if !p.newTenants[d.tenant] {
-			var err error
-			if s.live, err = p.cluster.read(ctx, d.target); err != nil {
-				return fmt.Errorf("%s: read %s: %w", d.locate(""), d.target, err)
-			}
-		}
-
-		p.skipDeletedOwner(ctx, s)
-		if err := p.checkDeveloper(ctx, s); err != nil {
-			return err
-		}
-		if err := p.checkHandover(ctx, s); err != nil {
-			return err
-		}
-		if err := p.resetUnnamed(ctx, s); err != nil {
-			return err
-		}
-
-		p.planChanges(s)
-		p.checkOwner(s)
-		p.checkGateway(s)
-		p.checkShared(s)
 		p.described[d.identify()] = s
 		p.Steps = append(p.Steps, s)
+	}
+	if err := p.inspect(p.Steps, func(p *Plan, s *Step) error { return p.planDocument(ctx, s) }); err != nil {
+		return err
 	}
 
 	if err := p.awaitUsers(ctx); err != nil {
 		return err
 	}
 	p.Steps = p.sortSteps(p.Steps)
+	return nil
+}
+
+func (p *Plan) planDocument(ctx context.Context, s *Step) (err error) {
+	if !p.newTenants[s.tenant] {
+		if s.live, err = p.cluster.read(ctx, s.target); err != nil {
+			return fmt.Errorf("%s: read %s: %w", s.doc.locate(""), s.target, err)
+		}
+	}
+
+	p.skipDeletedOwner(ctx, s)
+	if err := p.checkDeveloper(ctx, s); err != nil {
+		return err
+	}
+	if err := p.checkHandover(ctx, s); err != nil {
+		return err
+	}
+	if err := p.resetUnnamed(ctx, s); err != nil {
+		return err
+	}
+
+	p.planChanges(s)
+	p.checkOwner(s)
+	p.checkGateway(s)
+	p.checkShared(s)
 	return nil
 }
 
@@ -338,45 +374,52 @@ func (p *Plan) planLeftovers(ctx context.Context, f *Folder) error {
 		s := newStep(Keep, t)
 		s.record = record
 		steps = append(steps, s)
-		if f.kept[id] {
-			s.addNote("it stays as it is, because a Keep document names it")
-			continue
-		}
-		if !p.options.Prune {
-			s.addNote("the files no longer describe it; --prune would remove it from this folder")
-			continue
-		}
-
-		var err error
-		if s.live, err = p.cluster.readRecorded(ctx, t, record); err != nil {
-			return fmt.Errorf("read %s: %w", t, err)
-		}
-
-		s.Action = Release
-		switch {
-		case s.live == nil:
-			s.addNote("it is already deleted")
-		case t.isPermanent():
-			s.addNote("it stays as it is, because --prune never deletes a tenant or a built-in object")
-		case s.live.createdAt != record.CreatedAt || s.live.id == "" && s.live.name != name:
-			s.addNote("it stays, because somebody else has created it again")
-		case record.Lapsed:
-			s.Action = Keep
-			s.addNote("it stays, because whoever recorded it for this folder is another developer or may not delete it; delete it by hand")
-		default:
-			s.Action = Delete
-			if s.live.name != name {
-				s.addNote("it is now named %s", formatValue(s.live.name))
-			}
-			if s.live.applicationOwner != "" {
-				s.addNote("it has the owner %s, who loses it", formatValue(s.live.applicationOwner))
-			}
-		}
+	}
+	if err := p.inspect(steps, func(p *Plan, s *Step) error { return p.planLeftover(ctx, f, s) }); err != nil {
+		return err
 	}
 
 	steps = p.sortSteps(steps)
 	slices.Reverse(steps)
 	p.Steps = append(p.Steps, steps...)
+	return nil
+}
+
+func (p *Plan) planLeftover(ctx context.Context, f *Folder, s *Step) error {
+	if f.kept[s.identify()] {
+		s.addNote("it stays as it is, because a Keep document names it")
+		return nil
+	}
+	if !p.options.Prune {
+		s.addNote("the files no longer describe it; --prune would remove it from this folder")
+		return nil
+	}
+
+	var err error
+	if s.live, err = p.cluster.readRecorded(ctx, s.target, s.record); err != nil {
+		return fmt.Errorf("read %s: %w", s.target, err)
+	}
+
+	s.Action = Release
+	switch {
+	case s.live == nil:
+		s.addNote("it is already deleted")
+	case s.isPermanent():
+		s.addNote("it stays as it is, because --prune never deletes a tenant or a built-in object")
+	case s.live.createdAt != s.record.CreatedAt || s.live.id == "" && s.live.name != s.name:
+		s.addNote("it stays, because somebody else has created it again")
+	case s.record.Lapsed:
+		s.Action = Keep
+		s.addNote("it stays, because whoever recorded it for this folder is another developer or may not delete it; delete it by hand")
+	default:
+		s.Action = Delete
+		if s.live.name != s.name {
+			s.addNote("it is now named %s", formatValue(s.live.name))
+		}
+		if s.live.applicationOwner != "" {
+			s.addNote("it has the owner %s, who loses it", formatValue(s.live.applicationOwner))
+		}
+	}
 	return nil
 }
 

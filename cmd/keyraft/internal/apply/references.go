@@ -150,15 +150,15 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 		}
 	}
 
-	for _, s := range p.Steps {
+	return p.inspect(p.Steps, func(p *Plan, s *Step) error {
 		if s.doc == nil || s.first != nil {
-			continue
+			return nil
 		}
 		if err := p.checkStep(ctx, s, deleted); err != nil {
 			return fmt.Errorf("%s: check %s: %w", s.doc.locate(""), s.target, err)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func (p *Plan) checkStep(ctx context.Context, s *Step, deleted map[identity]bool) error {

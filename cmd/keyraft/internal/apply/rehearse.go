@@ -13,6 +13,10 @@ import (
 // ErrTooLarge means that the node has no room for the dry run of a plan.
 var ErrTooLarge = errors.New("the node has no room for this dry run; try it later, or with fewer files")
 
+// ErrTryAgain means that Rehearse must be called once more, with a new dry run. The server has refused one of several steps that
+// ran together, and only their order can tell which one is to blame.
+var ErrTryAgain = errors.New("the plan needs another dry run")
+
 // ExistingTenant returns a tenant of the plan that exists already, or else the default one.
 func (p *Plan) ExistingTenant() string {
 	for _, s := range p.Steps {
@@ -33,72 +37,104 @@ func (p *Plan) WillWrite() bool {
 //
 // The error is of type Problems if the server refuses what the files describe.
 func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name string) (string, bool)) error {
-	trial := *p
-	trial.cluster = new(*p.cluster)
-	trial.cluster.call = call
-	trial.cluster.applications = map[string]applicationList{}
-
-	copies := map[*Step]*Step{}
-	failed := map[identity]bool{}
-	var problems Problems
-	for _, s := range p.Steps {
-		step := *s
-		step.Notes = nil
-		step.first = copies[s.first]
-		copies[s] = &step
-		if s.needsAny(failed) {
-			failed[s.identify()] = true
-			s.addNote("the server has not checked it, because it needs an object that could not be checked")
-			continue
-		}
-
-		doubtful, restore := s.provideSecrets(lookupEnv)
-		err := trial.runStep(ctx, &step)
-		if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "in_bin" {
-			s.noteBin()
-			step.passesOverBin = true
-			err = trial.runStep(ctx, &step)
-		}
-		if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "discards_draft" {
-			s.discardsDraft = true // the server's warning says so
-			step.discardsDraft = true
-			err = trial.runStep(ctx, &step)
-		}
-		failed[s.identify()] = err != nil
-
-		refusal, _ := errors.AsType[*Refusal](err)
-		switch {
-		case err == nil && step.result == nil:
-		case err == nil && s.isIdle(step.result):
-			for _, c := range s.Changes {
-				s.noteStoredForm(c)
-			}
-			s.Action = Keep
-			s.Changes = nil
-			s.noteWaiting()
-		case err == nil:
-			if s.live != nil {
-				s.showOutcome(step.result)
-			}
-			for _, warning := range step.result.warnings {
-				s.addNote("%s", hideSecrets(warning, s.send))
-			}
-		case hasStatus(err, http.StatusTooManyRequests):
-			restore()
-			return ErrTooLarge
-		case !hasStatus(err, http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity):
-			err = step.explain(err)
-			restore()
-			return err
-		case slices.Contains(doubtful, refusal.Field):
-			s.addNote("the server could not check it without the real secret")
-		default:
-			p.adviseTwoRuns(s, refusal)
-			problems = append(problems, step.explain(err).Error())
-		}
-		restore()
+	r := &rehearsal{
+		trial: *p, lookupEnv: lookupEnv, copies: map[*Step]*Step{}, failed: map[identity]bool{},
+		isTogether: len(p.Steps) > Workers && !p.needsOrder,
 	}
-	return problems.orNil()
+	r.trial.isTrial = true
+	r.trial.cluster = new(*p.cluster)
+	r.trial.cluster.call = call
+	r.trial.cluster.forgetApplications()
+	before := make([]Step, len(p.Steps))
+	for i, s := range p.Steps {
+		before[i] = *s
+		r.copies[s] = new(Step)
+	}
+
+	err := r.trial.walk(r.isTogether, func(s *Step) error { return r.try(ctx, s) }, func(*Step) {})
+	if errors.Is(err, ErrTryAgain) {
+		p.needsOrder = true
+		for i, s := range p.Steps {
+			*s = before[i]
+		}
+	}
+	if err != nil {
+		return err
+	}
+	p.runsTogether = r.isTogether
+	return r.problems.orNil()
+}
+
+// rehearsal is one dry run of a plan.
+type rehearsal struct {
+	trial      Plan
+	lookupEnv  func(name string) (string, bool)
+	copies     map[*Step]*Step // these run in place of the steps
+	isTogether bool
+
+	// These stay empty while steps run together.
+	failed   map[identity]bool
+	problems Problems
+}
+
+// try rehearses one step. An error ends the rehearsal.
+func (r *rehearsal) try(ctx context.Context, s *Step) error {
+	step := r.copies[s]
+	*step = *s
+	step.Notes = nil
+	step.first = r.copies[s.first]
+	if len(r.failed) > 0 && s.needsAny(r.failed) {
+		r.failed[s.identify()] = true
+		s.addNote("the server has not checked it, because it needs an object that could not be checked")
+		return nil
+	}
+
+	doubtful, restore := s.provideSecrets(r.lookupEnv)
+	defer restore()
+	err := r.trial.runStep(ctx, step)
+	if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "in_bin" {
+		s.noteBin()
+		step.passesOverBin = true
+		err = r.trial.runStep(ctx, step)
+	}
+	if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "discards_draft" {
+		s.discardsDraft = true // the server's warning says so
+		step.discardsDraft = true
+		err = r.trial.runStep(ctx, step)
+	}
+
+	refusal, _ := errors.AsType[*Refusal](err)
+	switch {
+	case err == nil && step.result == nil:
+	case err == nil && s.isIdle(step.result):
+		for _, c := range s.Changes {
+			s.noteStoredForm(c)
+		}
+		s.Action = Keep
+		s.Changes = nil
+		s.noteWaiting()
+	case err == nil:
+		if s.live != nil {
+			s.showOutcome(step.result)
+		}
+		for _, warning := range step.result.warnings {
+			s.addNote("%s", hideSecrets(warning, s.send))
+		}
+	case hasStatus(err, http.StatusTooManyRequests):
+		return ErrTooLarge
+	case !hasStatus(err, http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity):
+		return step.explain(err)
+	case r.isTogether:
+		return ErrTryAgain
+	case slices.Contains(doubtful, refusal.Field):
+		r.failed[s.identify()] = true
+		s.addNote("the server could not check it without the real secret")
+	default:
+		r.failed[s.identify()] = true
+		r.trial.adviseTwoRuns(s, refusal)
+		r.problems = append(r.problems, step.explain(err).Error())
+	}
+	return nil
 }
 
 // noteBin lets the step create its object beside a deleted one with the same issuer, and says what that forgets.

@@ -14,30 +14,26 @@ import (
 // errChanged stops a run whose plan is out of date.
 var errChanged = errors.New("somebody else has changed it since the plan was made, and that change was kept; look at a new plan with --dry-run")
 
-// Run makes the changes of the plan in order, and calls done after each step. It stops at the first error, which
-// names the object and its file. The steps before it have Done set, and a new plan contains only the rest.
+// Run makes the changes of the plan, and calls done after each step, in their order. It stops at the first error, which names
+// the object and its file. The steps before it have Done set, as have later ones that were under way, and a new plan contains
+// only the rest.
 func (p *Plan) Run(ctx context.Context, done func(*Step)) error {
-	for _, s := range p.Steps {
-		err := p.runStep(ctx, s)
-		if err == nil {
-			s.Done = true
+	return p.walk(p.runsTogether, func(s *Step) error {
+		if err := p.runStep(ctx, s); err != nil {
+			return s.explain(err)
 		}
+		s.Done = true
+		return nil
+	}, func(s *Step) {
 		if s.Done { // an object may be changed although its record is not
 			done(s)
 		}
-		if err != nil {
-			return s.explain(err)
-		}
-	}
-	return nil
+	})
 }
 
 func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if slices.ContainsFunc(s.send, func(r *secretRef) bool { return r.value == nil }) {
 		return errors.New("its secrets were not read")
-	}
-	if s.kind.name == kindApplication && s.IsChange() {
-		defer clear(p.cluster.applications)
 	}
 
 	switch s.Action {
@@ -68,7 +64,12 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 		return nil
 	}
 
-	result, sent, err := p.writeObject(ctx, s)
+	// In a dry run, nearly all objects are as the plan has read them, and If-Match finds the others.
+	isKnown := p.isTrial && s.live != nil && s.live.etag != ""
+	result, sent, err := p.writeObject(ctx, s, isKnown)
+	if isKnown && err != nil {
+		result, sent, err = p.writeObject(ctx, s, false)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,17 +91,21 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	return p.saveRecord(ctx, s, result, sent)
 }
 
-// writeObject creates or changes the object. It returns the object as it is afterwards, and the members it sent.
-func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error) {
+// writeObject creates or changes the object. It returns the object as it is afterwards, and the members it sent. With
+// isKnown, it does not read the object again.
+func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored, object, error) {
 	r := Request{Method: http.MethodPost, Path: s.kind.collectionPath(s.tenant)}
 	if s.passesOverBin {
 		r.Path += "?ignore_bin=true"
 	}
 	sent := s.buildCreation(s.send)
 	if s.live != nil || s.first != nil || s.isBuiltIn() {
-		current, err := p.cluster.read(ctx, s.target)
-		if err != nil {
-			return nil, nil, err
+		current := s.live
+		if !isKnown {
+			var err error
+			if current, err = p.cluster.read(ctx, s.target); err != nil {
+				return nil, nil, err
+			}
 		}
 		if current == nil || s.live != nil && !s.isUnchanged(current) || len(p.listUnnamedMembers(s, current)) > 0 {
 			return nil, nil, errChanged
@@ -156,7 +161,8 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 // isUnchanged reports whether the object is still the planned one, and differs from the file only in ways that the plan has seen.
 // A member may have got the file's value meanwhile: giving an API to another owner also moves its other versions.
 func (s *Step) isUnchanged(current *stored) bool {
-	if current.createdAt != s.live.createdAt {
+	hasLostName := s.kind.name == kindApplication && (current.name != s.live.name || current.applicationOwner != s.live.applicationOwner)
+	if current.createdAt != s.live.createdAt || hasLostName {
 		return false
 	}
 

@@ -178,7 +178,7 @@ func (s *selection) reasonToSkip(t target, raw object) string {
 		return reasonToSkipSubscription(raw)
 	case t.kind.name == kindApplication && !isManageable(raw):
 		return "applications of developers or of other tenants"
-	case t.kind.name == kindApplication && len(s.export.cluster.applications[s.tenant].idsOf[t.name]) > 1:
+	case t.kind.name == kindApplication && len(s.export.cluster.applications.peek(s.tenant).idsOf[t.name]) > 1:
 		return "applications that share their name"
 	case t.kind.name == kindAgent && (raw["parent"] != nil || raw["status"] != "active"):
 		return "agents that are stopped, have ended, or were started by an agent"

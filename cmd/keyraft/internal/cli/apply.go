@@ -137,6 +137,9 @@ func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply
 		return plan, nil
 	}
 	err = api.rehearse(cmd.Context(), plan)
+	if errors.Is(err, apply.ErrTryAgain) {
+		err = api.rehearse(cmd.Context(), plan)
+	}
 	lacksRoom := admin.StatusOf(err) == http.StatusServiceUnavailable || errors.Is(err, apply.ErrTooLarge)
 	if lacksRoom && !flags.dryRun { // a real run does without
 		cmd.PrintErrln("warning: the server has not checked this plan: " + err.Error())

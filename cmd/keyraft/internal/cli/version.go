@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"runtime"
 	"runtime/debug"
+	"sync"
 
 	"github.com/spf13/cobra"
 )
@@ -45,7 +46,7 @@ type version struct {
 
 func (c console) readVersion() version {
 	v := version{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
-	info, ok := debug.ReadBuildInfo()
+	info, ok := readBuildInfo()
 	if !ok {
 		return v
 	}
@@ -61,3 +62,6 @@ func (c console) readVersion() version {
 	}
 	return v
 }
+
+// readBuildInfo parses the list of all modules only once, since each request names the version.
+var readBuildInfo = sync.OnceValues(debug.ReadBuildInfo)

@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// describeShops returns a folder that is large enough for its steps to run together.
+func describeShops(more ...string) string {
+	documents := append([]string{ownerA}, more...)
+	for i := 10; i < 30; i++ {
+		documents = append(documents, fmt.Sprintf("{kind: Scope, name: s%d}", i), fmt.Sprintf("{kind: Application, name: app%d}", i),
+			fmt.Sprintf("{kind: API, name: api%d, spec: {context: /%[1]d, operations: [{path: /*, scopes: [s%[1]d]}]}}", i),
+			fmt.Sprintf("{kind: Client, name: c%d}", i),
+			fmt.Sprintf("{kind: Subscription, spec: {api: api10, client_id: c%d}}", i),
+			fmt.Sprintf("{kind: Subscription, spec: {api: api%d, application: app10}}", i))
+	}
+	return joinDocuments(documents...)
+}
+
+func TestALargeFolderIsReportedInTheOrderOfItsPlan(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	var planned, done []string
+	for line := range strings.Lines(e.apply(0, describeShops()).out) {
+		if title, ok := strings.CutPrefix(line, "Create "); ok {
+			planned = append(planned, title)
+		} else if title, ok := strings.CutPrefix(line, "done: create "); ok {
+			done = append(done, title)
+		}
+	}
+	assert.Len(t, planned, 120)
+	assert.Equal(t, planned, done)
+
+	e.apply(0, describeShops()).says("the cluster matches the files").wroteNothing()
+	e.apply(0, ownerA, "--prune", "--yes").says("Applied 120 of 120")
+}
+
+func TestALargeFolderBlamesTheLaterOfTwoObjects(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	got := e.apply(2, describeShops("{kind: API, name: api99, spec: {context: /29}}")).says(`cannot create API "api99"`).wroteNothing()
+	assert.Equal(t, 1, strings.Count(got.text, "\n"), got.text)
+}
+
+func TestALargeFolderIsFinishedAfterAFailure(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	e.interfere("POST /admin/v1/apis", func() bool { return true })
+	left := strings.Count(e.apply(1, describeShops()).says(`not done: create client "c10"`).out, "not done: ")
+	e.apply(0, describeShops()).says(fmt.Sprintf("Applied %d of %[1]d", left))
+}
