@@ -127,9 +127,6 @@ func (r *Registration) checkInitiateLogin() error {
 // checkLogout validates the logout settings and initiate_login_uri.
 func (r *Registration) checkLogout() error {
 	const post = "post_logout_redirect_uris"
-	if len(r.PostLogoutRedirectURIs) > maxItems {
-		return fieldErrorf(post, "at most %d", maxItems)
-	}
 	for i, s := range r.PostLogoutRedirectURIs {
 		if err := checkRedirectTarget(indexedField(post, i), s, r.schemes...); err != nil {
 			return err

@@ -36,7 +36,7 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 		{"a private scheme for web", `"redirect_uris":["com.example:/cb"],"application_type":"web"`, "redirect_uris[0]"},
 		{"another application type", `"application_type":"desktop"`, "application_type"},
 		{"a redirect URI twice", `"redirect_uris":["https://a.example","https://a.example"]`, "redirect_uris[1]"},
-		{"a thousand redirect URIs", `"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]`, "redirect_uris"},
+		{"1,001 redirect URIs", `"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 1000) + `y"]`, "redirect_uris"},
 		{"pairwise for two hosts", `"redirect_uris":["https://a.example","https://b.example"],"subject_type":"pairwise"`, "sector_identifier_uri"},
 		{"pairwise for no host", `"redirect_uris":["com.example:/cb"],"subject_type":"pairwise"`, "sector_identifier_uri"},
 		{"a sector over http", `"sector_identifier_uri":"http://a.example"`, "sector_identifier_uri"},

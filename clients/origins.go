@@ -19,8 +19,12 @@ func CheckAPIOrigins(origins []string) error { return checkOrigins(origins, true
 
 func checkOrigins(origins []string, forAPI bool) error {
 	const field = "allowed_origins"
-	if len(origins) > maxItems {
-		return fieldErrorf(field, "at most %d", maxItems)
+	limit := maxURIs
+	if forAPI { // gateways go through them for each call
+		limit = maxItems
+	}
+	if len(origins) > limit {
+		return fieldErrorf(field, "at most %d", limit)
 	}
 	for i, origin := range origins {
 		u, ok := parseAbsoluteURI(origin)

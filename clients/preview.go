@@ -72,12 +72,12 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 	for _, risk := range oauth.GrantRisks(r.GrantTypes) {
 		w = append(w, metadataError("grant_types", risk))
 	}
-	for i, uri := range r.RedirectURIs[:min(len(r.RedirectURIs), maxItems)] {
+	for i, uri := range r.RedirectURIs[:min(len(r.RedirectURIs), maxURIs)] {
 		if risk := oauth.RedirectRisk(uri); risk != "" {
 			w = append(w, metadataError(indexedField("redirect_uris", i), risk))
 		}
 	}
-	for i, uri := range r.PostLogoutRedirectURIs[:min(len(r.PostLogoutRedirectURIs), maxItems)] {
+	for i, uri := range r.PostLogoutRedirectURIs[:min(len(r.PostLogoutRedirectURIs), maxURIs)] {
 		if risk := oauth.PatternRisk(uri); risk != "" {
 			w = append(w, metadataError(indexedField("post_logout_redirect_uris", i), risk))
 		}

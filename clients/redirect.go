@@ -20,11 +20,11 @@ const (
 // maxDomain is the maximum length of a domain name in text form (RFC 1035 §3.1).
 const maxDomain = 253
 
-// checkRedirects validates application_type and the number of redirect URIs.
+// checkRedirects validates application_type and the number of addresses.
 func (r *Registration) checkRedirects() error {
 	const field = "redirect_uris"
-	if len(r.RedirectURIs) > maxItems {
-		return fieldErrorf(field, "at most %d", maxItems)
+	if err := CheckAddressLimits(r.RedirectURIs, r.PostLogoutRedirectURIs, r.AllowedOrigins); err != nil {
+		return err
 	}
 	switch r.ApplicationType {
 	case "", applicationWeb, applicationNative:
@@ -69,7 +69,7 @@ func (r *Registration) dropUnusableRedirects() {
 }
 
 func keepUsable(uris []string, check func(uri string) error) []string {
-	if len(uris) > maxItems {
+	if len(uris) > maxURIs {
 		return uris
 	}
 	var kept []string

@@ -32,6 +32,8 @@ const (
 	maxText     = 256         // bytes of a name
 	maxURI      = 2048        // bytes; browsers and proxies cut longer ones
 	maxItems    = 64          // per list
+	maxURIs     = 1000        // per list of addresses; a client may have one for each customer or branch
+	maxAllURIs  = 100 << 10   // bytes of these lists together, so that the client fits into a command
 	maxScope    = 8 << 10     // bytes of all scopes together
 	maxJWKS     = 32 << 10    // bytes
 	maxLifetime = 30 * 86_400 // seconds; for access tokens, which are not looked up again
@@ -104,7 +106,7 @@ func (r *Registration) allRules(served []oauth.GrantType) []func() error {
 		r.checkID, r.checkTexts, r.checkFetched, r.checkMethod, func() error { return r.checkGrants(served) },
 		r.checkResponses, r.checkSubject, r.checkURIs, r.checkRedirects,
 	}
-	for i := range min(len(r.RedirectURIs), maxItems) {
+	for i := range min(len(r.RedirectURIs), maxURIs) {
 		rules = append(rules, func() error { return r.checkRedirect(i) })
 	}
 	return append(rules, r.checkResources, r.checkDefaultAudience, r.checkTyp, r.checkIDTokenClaims,
@@ -203,6 +205,26 @@ func (r *Registration) checkGrants(served []oauth.GrantType) error {
 		}
 		if (g == string(oauth.GrantClientCredentials) || g == string(oauth.GrantCIBA)) && r.AuthMethod == string(oauth.AuthNone) {
 			return fieldErrorf("grant_types", "%s requires client authentication; choose a token_endpoint_auth_method other than none", g)
+		}
+	}
+	return nil
+}
+
+// CheckAddressLimits reports a client with too many redirect URIs, logout URIs or origins. The error is a *validation.FieldError.
+func CheckAddressLimits(redirects, logouts, origins []string) error {
+	size := 0
+	for _, list := range [...]struct {
+		field string
+		items []string
+	}{{"redirect_uris", redirects}, {"post_logout_redirect_uris", logouts}, {"allowed_origins", origins}} {
+		if len(list.items) > maxURIs {
+			return fieldErrorf(list.field, "at most %d, and it has %d; split it into several clients", maxURIs, len(list.items))
+		}
+		for _, item := range list.items {
+			size += min(len(item), maxURI) // a longer one has its own error
+		}
+		if size > maxAllURIs {
+			return fieldErrorf(list.field, "a client's redirect URIs and origins can have %d KiB in all; split it into several", maxAllURIs>>10)
 		}
 	}
 	return nil

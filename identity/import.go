@@ -2,7 +2,9 @@ package identity
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/base32"
+	"encoding/hex"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,6 +24,22 @@ var importedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
 
 // IsImportableID reports whether a user from another server can keep id, which must be a UUID in lower case.
 func IsImportableID(id string) bool { return importedID.MatchString(id) }
+
+// ImportKey returns what identifies a stored user in each export of another server: her ID if it has come from there, or else her name.
+func ImportKey(id, username string) string {
+	if IsImportableID(id) {
+		return id
+	}
+	name, _ := FoldName(username) // a stored name is valid
+	return name
+}
+
+// ImportMark returns the name by which the server remembers that an import has created the record with this key. A hash fits into
+// a URL, and keeps people's names out of logs.
+func ImportMark(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return hex.EncodeToString(sum[:])
+}
 
 // ParseTOTPSecret decodes the base32 secret of an imported authenticator. The error is a *validation.FieldError.
 func ParseTOTPSecret(text string) ([]byte, error) {

@@ -85,6 +85,7 @@ paths:
         - {name: order, in: query, description: Sort the users by ID or by user name, schema: {type: string, enum: [id, name], default: id}}
         - {name: locked, in: query, description: Return only users who are locked out after wrong passwords, schema: {type: boolean}}
         - {name: unapproved, in: query, description: Return only users who have signed up and have no role yet, schema: {type: boolean}}
+        - {name: imported, in: query, description: 'If true, return only users whom `keyraft import` has created or found', schema: {type: boolean}}
         - {name: old_password_hash, in: query, description: 'If true, return only users who have an imported password hash and have not signed in since the import', schema: {type: boolean}}
         - $ref: 'common.yaml#/components/parameters/Consistency'
       responses:

@@ -28,6 +28,11 @@ type Once struct {
 	ByAdmin    bool
 }
 
+func (o Once) id() string { return state.SourceMarker("", o.Collection, o.Name) }
+
+// WasCreated reports whether the name has been used.
+func (o Once) WasCreated() (bool, error) { return o.View.IsConsumed(o.Tenant, createdKind, o.id()) }
+
 // Create calls create and returns its error, unless the name has been used before. The error is then a problem with the code
 // exists and the field OnceParam.
 func (o Once) Create(ctx context.Context, create func() error) error {
@@ -35,8 +40,7 @@ func (o Once) Create(ctx context.Context, create func() error) error {
 		return InvalidField(OnceParam, "only an administrator can import records")
 	}
 
-	id := state.SourceMarker("", o.Collection, o.Name)
-	switch wasCreated, err := o.View.IsConsumed(o.Tenant, createdKind, id); {
+	switch wasCreated, err := o.WasCreated(); {
 	case err != nil:
 		return err
 	case wasCreated:
@@ -50,7 +54,7 @@ func (o Once) Create(ctx context.Context, create func() error) error {
 		return refusal
 	}
 
-	note := &command.Consume{Tenant: o.Tenant, ValueKind: createdKind, Id: id, ExpiresAt: o.View.Clock()/1000 + state.Never}
+	note := &command.Consume{Tenant: o.Tenant, ValueKind: createdKind, Id: o.id(), ExpiresAt: o.View.Clock()/1000 + state.Never}
 	if err := o.Propose.Commit(command.WithoutKey(ctx), note); err != nil && !errors.Is(err, command.AlreadyUsed) {
 		return err
 	}

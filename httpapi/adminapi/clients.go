@@ -17,16 +17,19 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
+// maxClientBody, in bytes, has room for a client with as many addresses as it may have.
+const maxClientBody = 256 << 10
+
 const clientsPath = "/admin/v1/clients"
 
 // clientEndpoints returns the endpoints that manage a tenant's OAuth clients. Field names follow RFC 7591.
 func (a *api) clientEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: clientsPath, tenanted: true, idempotent: true, serve: a.createClient},
+		{method: "POST", path: clientsPath, tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.createClient},
 		{method: "GET", path: clientsPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listClients},
 		{method: "GET", path: clientsPath + "/{id}", tenanted: true, offersStale: true, serve: a.getClient},
-		{method: "PUT", path: clientsPath + "/{id}", tenanted: true, idempotent: true, serve: a.putClient},
-		{method: "PATCH", path: clientsPath + "/{id}", tenanted: true, idempotent: true, serve: a.patchClient},
+		{method: "PUT", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.putClient},
+		{method: "PATCH", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.patchClient},
 		{method: "DELETE", path: clientsPath + "/{id}", tenanted: true, idempotent: true, query: []string{purgeParam}, serve: a.deleteClient},
 		{method: "POST", path: clientsPath + "/{id}/secret", tenanted: true, idempotent: true, serve: a.rotateClientSecret},
 	}

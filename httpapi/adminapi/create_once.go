@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/identity"
 )
 
 // importedPaths lists the collections in which imports create records.
@@ -42,6 +43,13 @@ func (a *api) withOnce(e endpoint) endpoint {
 		})
 	}
 	return e
+}
+
+// wasImported reports whether an import has created or found the user. If that cannot be read, the next import asks for her alone.
+func (r *request) wasImported(u *state.User) bool {
+	mark := identity.ImportMark(identity.ImportKey(u.GetId(), u.GetUsername()))
+	was, err := access.Once{View: r.view, Tenant: r.tenant, Collection: usersPath, Name: mark}.WasCreated()
+	return was && err == nil
 }
 
 // namesDeletedRecord reports whether the request would give a deleted role, group or scope back. path is its collection.

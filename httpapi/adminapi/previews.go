@@ -20,8 +20,8 @@ func (a *api) previewEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: "/admin/v1/revocations/preview", tenanted: true, serve: a.previewRevocation},
 		{method: "POST", path: "/admin/v1/claims/preview", tenanted: true, serve: a.previewClaims},
-		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, serve: a.previewClient},
-		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, serve: a.previewChange},
+		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, maxBody: maxClientBody, serve: a.previewClient},
+		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, maxBody: maxClientBody, serve: a.previewChange},
 		{method: "POST", path: clientsPath + "/{id}/token-preview", tenanted: true, serve: a.previewTokens},
 	}
 }

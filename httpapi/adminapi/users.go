@@ -30,7 +30,8 @@ func (a *api) userEndpoints() []endpoint {
 		{method: "POST", path: usersPath, tenanted: true, idempotent: true, serve: a.createUser},
 		{
 			method: "GET", path: usersPath, tenanted: true, offersStale: true,
-			query: []string{"limit", "cursor", "search", "order", "username", "locked", "unapproved", oldHashes}, serve: a.listUsers,
+			query: []string{"limit", "cursor", "search", "order", "username", "locked", "unapproved", "imported", oldHashes},
+			serve: a.listUsers,
 		},
 		{method: "GET", path: usersPath + "/{id}", tenanted: true, offersStale: true, serve: a.getUser},
 		{method: "PUT", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.putUser},
@@ -134,6 +135,11 @@ func (a *api) listUsers(r *request) error {
 		return err
 	}
 
+	imported, err := r.boolParam("imported")
+	if err != nil {
+		return err
+	}
+
 	var query state.UserQuery
 	list := access.Listing[*state.User]{
 		Read: func(q state.Query) ([]*state.User, string, error) {
@@ -164,6 +170,10 @@ func (a *api) listUsers(r *request) error {
 	}
 	if unapproved {
 		list.Filter = func(u *state.User) bool { return u.AwaitsApproval() && !u.GetDisabled() }
+	}
+	if imported {
+		other := list.Filter
+		list.Filter = func(u *state.User) bool { return (other == nil || other(u)) && r.wasImported(u) }
 	}
 	if locked {
 		all, err := a.Users.AllLocked(r.view, r.tenant, maxLocked)

@@ -7619,6 +7619,9 @@ type ListUsersParams struct {
 	// Unapproved Return only users who have signed up and have no role yet
 	Unapproved bool `form:"unapproved,omitempty" json:"unapproved,omitzero"`
 
+	// Imported If true, return only users whom `keyraft import` has created or found
+	Imported bool `form:"imported,omitempty" json:"imported,omitzero"`
+
 	// OldPasswordHash If true, return only users who have an imported password hash and have not signed in since the import
 	OldPasswordHash bool `form:"old_password_hash,omitempty" json:"old_password_hash,omitzero"`
 }
@@ -9521,6 +9524,7 @@ func ListUsers(params *ListUsersParams) Call[UserList] {
 		setQuery(&req, "order", params.Order)
 		setQuery(&req, "locked", params.Locked)
 		setQuery(&req, "unapproved", params.Unapproved)
+		setQuery(&req, "imported", params.Imported)
 		setQuery(&req, "old_password_hash", params.OldPasswordHash)
 	}
 	return Call[UserList]{req}

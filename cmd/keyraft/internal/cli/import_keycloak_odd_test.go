@@ -51,13 +51,13 @@ func testOddKeycloakRealm(t *testing.T, o *apitest.Client) {
 	assert.Equal(t, fmt.Sprint(first), fmt.Sprint(dryRun))
 	expectGaps(t, first, map[string][]string{
 		"odd": {"default roles and groups", "attributes of groups"}, "a/b": {"another ID"},
-		"keyraft-portal": {"portal"}, "many": {"h64.example", "plain"},
+		"keyraft-portal": {"portal"}, "many": {"plain"},
 		"job": {"jwks_uri", "My API", "a.example/path", "ann:(hidden)@c.example", "refresh tokens"},
 		"amy": {"email", "given_name", "photo"}, "ben": {"not verified"},
 		"cat": {"claims"}, "signer": {"signed request objects"},
 	})
 	assert.NotContains(t, fmt.Sprint(first), "hunter2", "the report shows the password of a URL: %v", first)
-	expectFields(t, o, at+"clients/many", "h63.example", "authorization_code")
+	expectFields(t, o, at+"clients/many", "h64.example", "authorization_code")
 	expectFields(t, o, at+"clients/job", `"enabled":true`, `"allowed_origins":["https://b.example"]`,
 		`"resources":["orders"]`, `"default_audience":"orders"`)
 	expectFields(t, o, at+"users?username=amy", `"family_name":"Lee"`, `"office":"Oslo"`, "!email", "!photo")

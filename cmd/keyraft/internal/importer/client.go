@@ -143,6 +143,7 @@ func (m *Importer) fitClient(ctx context.Context, r *Row, exists bool) error {
 	if oauth.IsOwnClient(r.Name) {
 		r.Refuse("its ID belongs to this server's portal or command line", fixClientID)
 	}
+	r.refuseTooManyAddresses()
 	for r.Result == "" {
 		r.dropCodeGrantWithoutRedirect()
 		problems, err := m.previewClient(ctx, r, exists)
@@ -163,6 +164,16 @@ func (m *Importer) fitClient(ctx context.Context, r *Row, exists bool) error {
 		}
 	}
 	return nil
+}
+
+// refuseTooManyAddresses refuses a client past the limits, because nobody can tell which of its addresses it could do without.
+func (r *Row) refuseTooManyAddresses() {
+	redirects, _ := r.Body["redirect_uris"].([]string)
+	logouts, _ := r.Body["post_logout_redirect_uris"].([]string)
+	origins, _ := r.Body["allowed_origins"].([]string)
+	if err := clients.CheckAddressLimits(redirects, logouts, origins); err != nil {
+		r.Refuse(err.Error(), FixSource)
+	}
 }
 
 // fixClientID is the advice for a client whose ID cannot come along.

@@ -3,7 +3,6 @@ package importer
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -98,10 +97,8 @@ func (r *Row) onceKey() string {
 	return cmp.Or(id, r.origin, r.Name)
 }
 
-// onceQuery returns the query by which the server remembers a creation. A hash fits into a URL, and keeps people's names out of logs.
-func onceQuery(key string) url.Values {
-	return url.Values{"once": {fmt.Sprintf("%x", sha256.Sum256([]byte(key)))}}
-}
+// onceQuery returns the query by which the server remembers a creation.
+func onceQuery(key string) url.Values { return url.Values{"once": {identity.ImportMark(key)}} }
 
 // createOnce creates the row's record. It returns errDeleted if an earlier import has done so, and the record is gone.
 func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, error) {
@@ -117,6 +114,9 @@ func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, err
 		return answer, err
 	}
 
+	if r.Kind == KindUser {
+		m.earlier.areKnown.Store(true)
+	}
 	existing, errFind := m.findRecord(ctx, r)
 	if errFind != nil {
 		return nil, errFind

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -136,6 +137,9 @@ func (r *Row) listDifferences(existing map[string]any) (differs []difference, er
 
 // SameValue reports whether two JSON values are equal. A missing value equals an empty one.
 func SameValue(x, y any) bool {
+	if reflect.DeepEqual(x, y) { // as most are
+		return true
+	}
 	a, _ := json.Marshal(x) // were decoded from JSON
 	b, _ := json.Marshal(y)
 	empty := func(text []byte) bool {

@@ -33,7 +33,7 @@ func (m *Importer) NoteGone(ctx context.Context, server string, kinds ...string)
 	}
 
 	for _, kind := range kinds {
-		holders, err := listAll[holder](ctx, m, collectionOf(kind), url.Values{})
+		holders, err := m.listHolders(ctx, kind)
 		if err != nil {
 			return err
 		}
@@ -47,13 +47,20 @@ func (m *Importer) NoteGone(ctx context.Context, server string, kinds ...string)
 	return nil
 }
 
+// listHolders returns the users or clients that an earlier import may have created.
+func (m *Importer) listHolders(ctx context.Context, kind string) ([]holder, error) {
+	if kind == KindUser {
+		if err := m.readEarlierUsers(ctx); err != nil || m.earlier.all != nil {
+			return m.earlier.all, err
+		}
+	}
+	return listAll[holder](ctx, m, collectionOf(kind), url.Values{})
+}
+
 func (m *Importer) noteIfGone(ctx context.Context, server, kind string, h holder) error {
 	name, key, command := h.ClientID, h.ClientID, "keyraft client disable "+wording.ShellWord(h.ClientID)
 	if kind == KindUser {
-		name, key, command = h.Username, h.ID, "keyraft user disable "+wording.ShellWord("@"+h.Username)
-		if !identity.IsImportableID(h.ID) {
-			key, _ = identity.FoldName(h.Username) // a stored name is valid
-		}
+		name, key, command = h.Username, identity.ImportKey(h.ID, h.Username), "keyraft user disable "+wording.ShellWord("@"+h.Username)
 	}
 	if !h.Enabled || h.SelfRegistered || h.SCIMSource != "" || h.UserStore != "" || m.exported[[2]string{kind, key}] {
 		return nil

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -24,7 +25,7 @@ import (
 )
 
 // Workers is the number of rows sent concurrently, so that the cluster can batch the writes.
-const Workers = 64
+const Workers = apply.Workers
 
 // SubscriberRole lets WSO2's users manage their own applications, as the scope keyraft:applications does here.
 const SubscriberRole = "Internal/subscriber"
@@ -87,8 +88,9 @@ type Importer struct {
 	rows            []*Row                    // rows with details to report
 	exported        map[[2]string]bool        // the kind and onceKey of each user and client
 	noted           map[Gap]bool              // about the whole export
-	knownRoles      sync.Map                  // names of the roles known to exist
-	privilegedRoles map[string]string         // role to the administrative scope that it grants; nil until loaded
+	earlier         earlierUsers
+	knownRoles      sync.Map          // names of the roles known to exist
+	privilegedRoles map[string]string // role to the administrative scope that it grants; nil until loaded
 }
 
 // ImportFile imports a file of clients or users; kind says which. read converts the file to import rows. The
@@ -281,6 +283,9 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 			}
 		}
 		r.Body["roles"] = kept
+	}
+	if err := m.compareWithEarlier(ctx, r); err != nil || r.Result != "" {
+		return err
 	}
 
 	if redirects, _ := r.Body["redirect_uris"].([]string); slices.ContainsFunc(redirects, NeedsAllowedScheme) {

@@ -134,11 +134,10 @@ const maxNesting = 64
 // The members that a struct has no field for go to its field Rest, of the type Members. If it has none, they go to the
 // nearest struct around it, under their path. An error names the member's place, but never its value.
 func Decode(text []byte, record any) error {
-	var value json.RawMessage
-	if err := json.Unmarshal(text, &value); err != nil {
-		return err
+	if !json.Valid(text) {
+		return json.Unmarshal(text, new(any)) // for the reason
 	}
-	return place{rest: Members{}}.decode(value, reflect.ValueOf(record).Elem())
+	return place{rest: Members{}}.decode(bytes.TrimSpace(text), reflect.ValueOf(record).Elem())
 }
 
 // place is a position in a JSON text.

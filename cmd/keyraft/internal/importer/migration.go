@@ -142,6 +142,10 @@ func (m *Importer) ImportRows(ctx context.Context, kind string, rows []*Row) err
 // storeRow creates the row's record, unless it exists. It returns only errors that would
 // affect the following rows too.
 func (m *Importer) storeRow(ctx context.Context, r *Row) error {
+	if err := m.compareWithEarlier(ctx, r); err != nil || r.Result != "" {
+		return err
+	}
+
 	existing, err := m.findRecord(ctx, r)
 	if r.Kind == KindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
 		err = m.fitClient(ctx, r, existing != nil)

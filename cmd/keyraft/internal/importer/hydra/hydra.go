@@ -32,7 +32,7 @@ type Export struct {
 
 // ReadExport reads the clients at path. secrets names a CSV file with the hashes of their secrets, or is empty.
 func ReadExport(path, secrets string) (*Export, error) {
-	text, err := usage.ReadFile(path, importer.MaxExportFile)
+	text, err := usage.ReadJSONFile(path, importer.MaxExportFile)
 	if err != nil {
 		return nil, err
 	}

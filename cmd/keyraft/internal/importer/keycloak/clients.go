@@ -71,7 +71,7 @@ func (k *converter) convertClient(c *realmClient) *importer.Row {
 	}
 
 	r.SetTexts(map[string]string{
-		"client_name": cleanDescription(c.Name), "client_uri": c.resolveURL(c.BaseURL),
+		"client_name": cleanDescription(r, c.Name), "client_uri": c.resolveURL(c.BaseURL),
 		"logo_uri": c.Attributes.Text("logoUri"), "policy_uri": c.Attributes.Text("policyUri"), "tos_uri": c.Attributes.Text("tosUri"),
 	})
 

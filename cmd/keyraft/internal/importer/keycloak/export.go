@@ -214,7 +214,7 @@ func readRealmWithUsers(path, name string) (*Realm, error) {
 }
 
 func readRealmFile(path, name string) (*Realm, error) {
-	text, err := usage.ReadFile(path, importer.MaxExportFile)
+	text, err := usage.ReadJSONFile(path, importer.MaxExportFile)
 	if err != nil {
 		return nil, err
 	}

@@ -353,7 +353,8 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 			r.Refuse("a role of this name has its own rights here", "assign it by hand where you intend that")
 		}
 
-		r.Body = map[string]any{"name": r.Name, "description": strings.TrimSpace(cleanDescription(k.definitions[ref].Description) + " " + mark)}
+		description := strings.TrimSpace(cleanDescription(r, k.definitions[ref].Description) + " " + mark)
+		r.Body = map[string]any{"name": r.Name, "description": description}
 		if inTokens != r.Name {
 			r.Body["keycloak_name"] = inTokens
 		}
@@ -368,9 +369,12 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 }
 
 // cleanDescription shortens a description, and drops one that is a key for Keycloak's translations.
-func cleanDescription(text string) string {
+func cleanDescription(r *importer.Row, text string) string {
 	if strings.HasPrefix(text, "${") {
 		return ""
+	}
+	if len(text) > maxRecordText {
+		r.NoteGap(fmt.Sprintf("its description is cut to %d bytes", maxRecordText), "write a shorter one if the end matters")
 	}
 	return strings.ToValidUTF8(text[:min(len(text), maxRecordText)], "")
 }
@@ -487,7 +491,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 
 		roles := k.nameRoles(required)
 		r.Body = map[string]any{
-			"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "audiences": audiences,
+			"name": s.Name, "description": cleanDescription(r, s.Description), "roles": roles, "audiences": audiences,
 			"includes": []string{}, "claims": []string{}, "claim_rules": []string{}, // a scope of the tenant that has any of these differs
 		}
 		r.Body["assigned_only"] = !isStandardScope(s.Name) // in Keycloak, a client has only the scopes that were assigned to it
