@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/earlygc"
 )
 
 // Bounds for tuning GOGC. The program picks a percentage between minGCPercent and maxGCPercent that lets the
@@ -20,6 +22,7 @@ const (
 // tuneGC frees memory left from startup, then adjusts the GC percentage to the live heap size until ctx is
 // done. It does not change the percentage if GOGC is set. GOMEMLIMIT still applies.
 func tuneGC(ctx context.Context) {
+	earlygc.End()
 	debug.FreeOSMemory()
 	if os.Getenv("GOGC") != "" {
 		return

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/cli"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/earlygc"
 	"github.com/keyraft/keyraft/server"
 )
 
@@ -19,6 +20,9 @@ var buildVersion string
 // fatalGrace is how long a node may take to stop after a fatal error, before the process exits anyway.
 const fatalGrace = 5 * time.Second
 
+// startTime is how long a command may run before it collects garbage as usual.
+const startTime = 100 * time.Millisecond
+
 func main() { os.Exit(start()) }
 
 // start runs the command line and returns the exit code. The first SIGINT or SIGTERM cancels the context; a
@@ -27,6 +31,7 @@ func start() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // restore default signal handling
+	time.AfterFunc(startTime, earlygc.End)
 	return cli.Main(ctx, buildVersion, tuneGC, prepareNode)
 }
 

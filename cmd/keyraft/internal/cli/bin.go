@@ -107,14 +107,18 @@ func (a *api) warnOfOpenedRoutes(ctx context.Context, entry string) {
 func addBinCommands(root *cobra.Command, dial dialer) {
 	for _, kind := range state.BinKinds() {
 		parent := findChild(root, kind)
+		if parent == nil {
+			continue
+		}
 		deletion := findChild(parent, "delete")
 		deletion.Flags().Bool(purgeFlag, false, "erase the one in use instead of keeping it in the bin; if there is none, the one in the bin")
 		_, example, _ := strings.Cut(deletion.Example, " delete ")
 		parent.AddCommand(binKind(kind).newUndeleteCommand(dial, strings.Fields(example)[0]))
 	}
 	for _, kind := range []string{state.BinKeyManager, state.BinIdentityProvider} {
-		create := findChild(findChild(root, kind), "create")
-		create.Flags().Bool(ignoreBinFlag, false, "add it even if a deleted one in the bin has its issuer")
+		if parent := findChild(root, kind); parent != nil {
+			findChild(parent, "create").Flags().Bool(ignoreBinFlag, false, "add it even if a deleted one in the bin has its issuer")
+		}
 	}
 }
 

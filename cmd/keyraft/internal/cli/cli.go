@@ -118,7 +118,7 @@ type deps struct {
 
 // run executes the command given by args, prints any error and returns the exit code.
 func run(ctx context.Context, args []string, io console, d deps) int {
-	root := newRootCommand(io, d)
+	root := newRootCommand(io, d, args...)
 	root.SetArgs(protectDashedIDs(root, args))
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 )
 
-// newRootCommand builds the tree of commands.
-func newRootCommand(io console, d deps) *cobra.Command {
+// newRootCommand builds the tree of commands. If args begin with a command, it builds only that branch, which is quicker.
+func newRootCommand(io console, d deps, args ...string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "keyraft",
 		Short: "A clustered OAuth 2 token service",
@@ -32,48 +32,15 @@ record, its name works too.`,
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage.Errorf("%v", err) })
 	io.Node = new(nodeChoice)
 	dial := newDialer(io)
-	root.AddCommand(
-		newServerCommand(io, d.RunServer),
-		newGatewayCommand(io, dial, d),
-		newLoginCommand(io),
-		newLogoutCommand(io),
-		newOperatorCommand(io, dial, d),
-		newClientCommand(io, dial),
-		newUserCommand(io, dial),
-		newImportCommand(dial),
-		newScopeCommand(dial),
-		newRoleCommand(dial),
-		newGroupCommand(dial),
-		newTenantCommand(io, dial),
-		newTrustedIssuerCommand(dial),
-		newApplicationCommand(io, dial),
-		newUserStoreCommand(dial),
-		newKeyManagerCommand(io, dial),
-		newAuditCommand(io, dial),
-		newRefusalsCommand(dial),
-		newAPICommand(io, dial),
-		newSubscriptionCommand(dial),
-		newCatalogueCommand(dial),
-		newPlanCommand(dial),
-		newUsageCommand(dial),
-		newStatementCommand(dial),
-		newIdentityProviderCommand(dial),
-		newServiceProviderCommand(dial),
-		newKerberosRealmCommand(dial),
-		newAPIKeyCommand(io, dial),
-		newAgentCommand(io, dial),
-		newTokenCommand(io, dial),
-		newCrossAppRuleCommand(dial),
-		newWebhookCommand(dial),
-		newSCIMSourceCommand(io, dial),
-		newBinCommand(dial),
-		newApplyCommand(io, dial),
-		newExportCommand(io, dial),
-		newBenchCommand(io),
-		newConfigCommand(io),
-		newManPagesCommand(io),
-		newVersionCommand(io),
-	)
+	builders := listBuilders(io, dial, d)
+	if len(args) > 0 && builders[args[0]] != nil {
+		root.AddCommand(builders[args[0]]())
+	} else {
+		for _, build := range builders {
+			root.AddCommand(build())
+		}
+	}
+
 	walkCommands(root, addEnableCommands)
 	addCreateMissing(root)
 	addBinCommands(root, dial)
@@ -84,6 +51,52 @@ record, its name works too.`,
 	applyGrammar(root, io)
 	walkCommands(root, addHelpGroups)
 	return root
+}
+
+// listBuilders returns the functions that build the commands below the root, by name.
+func listBuilders(io console, dial dialer, d deps) map[string]func() *cobra.Command {
+	return map[string]func() *cobra.Command{
+		"server":            func() *cobra.Command { return newServerCommand(io, d.RunServer) },
+		"gateway":           func() *cobra.Command { return newGatewayCommand(io, dial, d) },
+		"login":             func() *cobra.Command { return newLoginCommand(io) },
+		"logout":            func() *cobra.Command { return newLogoutCommand(io) },
+		"operator":          func() *cobra.Command { return newOperatorCommand(io, dial, d) },
+		"client":            func() *cobra.Command { return newClientCommand(io, dial) },
+		"user":              func() *cobra.Command { return newUserCommand(io, dial) },
+		"import":            func() *cobra.Command { return newImportCommand(dial) },
+		"scope":             func() *cobra.Command { return newScopeCommand(dial) },
+		"role":              func() *cobra.Command { return newRoleCommand(dial) },
+		"group":             func() *cobra.Command { return newGroupCommand(dial) },
+		"tenant":            func() *cobra.Command { return newTenantCommand(io, dial) },
+		"trusted-issuer":    func() *cobra.Command { return newTrustedIssuerCommand(dial) },
+		"application":       func() *cobra.Command { return newApplicationCommand(io, dial) },
+		"user-store":        func() *cobra.Command { return newUserStoreCommand(dial) },
+		"key-manager":       func() *cobra.Command { return newKeyManagerCommand(io, dial) },
+		"audit":             func() *cobra.Command { return newAuditCommand(io, dial) },
+		"refusals":          func() *cobra.Command { return newRefusalsCommand(dial) },
+		"api":               func() *cobra.Command { return newAPICommand(io, dial) },
+		"subscription":      func() *cobra.Command { return newSubscriptionCommand(dial) },
+		"catalogue":         func() *cobra.Command { return newCatalogueCommand(dial) },
+		"plan":              func() *cobra.Command { return newPlanCommand(dial) },
+		"usage":             func() *cobra.Command { return newUsageCommand(dial) },
+		"statement":         func() *cobra.Command { return newStatementCommand(dial) },
+		"identity-provider": func() *cobra.Command { return newIdentityProviderCommand(dial) },
+		"service-provider":  func() *cobra.Command { return newServiceProviderCommand(dial) },
+		"kerberos-realm":    func() *cobra.Command { return newKerberosRealmCommand(dial) },
+		"api-key":           func() *cobra.Command { return newAPIKeyCommand(io, dial) },
+		"agent":             func() *cobra.Command { return newAgentCommand(io, dial) },
+		"token":             func() *cobra.Command { return newTokenCommand(io, dial) },
+		"cross-app-rule":    func() *cobra.Command { return newCrossAppRuleCommand(dial) },
+		"webhook":           func() *cobra.Command { return newWebhookCommand(dial) },
+		"scim-source":       func() *cobra.Command { return newSCIMSourceCommand(io, dial) },
+		"bin":               func() *cobra.Command { return newBinCommand(dial) },
+		"apply":             func() *cobra.Command { return newApplyCommand(io, dial) },
+		"export":            func() *cobra.Command { return newExportCommand(io, dial) },
+		"bench":             func() *cobra.Command { return newBenchCommand(io) },
+		"config":            func() *cobra.Command { return newConfigCommand(io) },
+		"man-pages":         func() *cobra.Command { return newManPagesCommand(io) },
+		"version":           func() *cobra.Command { return newVersionCommand(io) },
+	}
 }
 
 // newParentCommand builds a command that only groups subcommands.

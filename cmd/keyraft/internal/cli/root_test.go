@@ -249,3 +249,17 @@ func TestInterruptStopsCommand(t *testing.T) {
 	assert.Equal(t, 1, code)
 	assert.Equal(t, "keyraft: interrupted\n", errs.String())
 }
+
+func TestABranchAloneIsAsInTheWholeTree(t *testing.T) {
+	t.Parallel()
+	describe := func(branch *cobra.Command) (help []string) {
+		walkCommands(branch, func(cmd *cobra.Command) { help = append(help, cmd.Long+cmd.UsageString()) })
+		return help
+	}
+	whole := newRootCommand(console{}, deps{})
+	for name := range listBuilders(console{}, nil, deps{}) {
+		alone := findChild(newRootCommand(console{}, deps{}, name), name)
+		require.NotNil(t, alone, name)
+		assert.Equal(t, describe(findChild(whole, name)), describe(alone))
+	}
+}

@@ -54,6 +54,9 @@ func addConfirmLockout(root *cobra.Command) {
 		"user": {"update", "disable", "delete"}, "group": {"update", "delete"}, "tenant": {"update", "suspend"}, "key-manager": {"update"},
 	} {
 		parent := findChild(root, noun)
+		if parent == nil {
+			continue
+		}
 		first := findChild(parent, verbs[0])
 		first.Flags().Bool(confirmLockoutFlag, false, "go on even if you lose your own access")
 		for _, verb := range verbs[1:] {
