@@ -18,6 +18,8 @@ func (s step) releaseHolders(c *command.ReleaseHolders) command.Result {
 	switch {
 	case !validIDs(tenant, name):
 		return reject(command.Invalid)
+	case c.GetIsGroup() && s.GroupChange(tenant, name) != nil:
+		s.moveMembers(s.GroupChange(tenant, name))
 	case c.GetIsGroup() && s.Group(tenant, name) == nil:
 		s.releaseGroup(tenant, name)
 	case !c.GetIsGroup() && s.Role(tenant, name) == nil:

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -58,7 +59,7 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
 		return RestoreReport{}, err
 	}
-	if err := checkNoAPIChange(p.Now); err != nil {
+	if err := cmp.Or(checkNoAPIChange(p.Now), checkNoGroupChange(p.Now)); err != nil {
 		return RestoreReport{}, err
 	}
 
@@ -73,6 +74,9 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	}
 	defer func() { err = errors.Join(err, db.CloseDirty(), remove(dir, o)) }() // an open store would block every later restore
 	if backup, err = finishAPIChanges(backup); err != nil {
+		return RestoreReport{}, err
+	}
+	if backup, err = finishGroupChanges(backup); err != nil {
 		return RestoreReport{}, err
 	}
 

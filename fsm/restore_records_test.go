@@ -73,7 +73,7 @@ func TestEveryTableHasARestoreRule(t *testing.T) {
 	}
 	custom := []string{
 		"gateway instance", "api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key",
-		"pending change", "change of api",
+		"pending change", "change of api", "change of group",
 	}
 	for _, table := range state.Tables() {
 		hasMerger := slices.Contains(merged, table.Name)

@@ -112,26 +112,32 @@ func (s step) markDeleted(old *state.User) {
 	}
 }
 
-// putScimGroup returns Conflict if a name is taken, and NotReady if the tenant or a user would have too many groups.
+// putScimGroup returns Conflict if a name is taken, and NotReady if the tenant or a user would have too many groups. It returns
+// Stale while an earlier change has yet to reach all members.
 func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 	tenant, source, name := c.GetTenant(), c.GetScim().GetSource(), cmp.Or(c.GetNewName(), c.GetName())
 	if r := s.checkScimGroup(c); r != command.Accepted {
 		return reject(r)
 	}
 
-	leaving, joining := c.GetRemove(), c.GetAdd()
-	if name != c.GetName() || c.GetRelease() {
-		members := s.ScimUserIDs(tenant, source, state.ScimMemberOf(c.GetName()))
-		removed := slices.Sorted(slices.Values(leaving))
-		leaves := func(id string) bool { _, found := slices.BinarySearch(removed, id); return found || c.GetRelease() }
-		leaving = members
-		joining = slices.DeleteFunc(slices.Concat(members, joining), leaves)
-	}
 	for _, id := range c.GetAdd() {
 		u := s.User(tenant, id)
-		if u.GetScim().GetSource() == source && len(u.GetGroups())-len(u.GetStoreGroups()) >= state.MaxScimGroups {
+		if u.GetScim().GetSource() == source && u.CountOwnGroups() >= s.GroupLimit() {
 			return reject(command.NotReady)
 		}
+	}
+
+	leaving, joining := c.GetRemove(), c.GetAdd()
+	var change *state.GroupChange
+	if name != c.GetName() || c.GetRelease() {
+		members := s.ScimUserIDsAfter(tenant, source, state.ScimMemberOf(c.GetName()), "", s.membersAtOnce())
+		if len(members) == s.membersAtOnce() {
+			change = &state.GroupChange{Tenant: tenant, Name: c.GetName(), Source: source, NewName: c.GetNewName()}
+		}
+		removed := slices.Sorted(slices.Values(leaving))
+		leaves := func(id string) bool { _, found := slices.BinarySearch(removed, id); return found || c.GetRelease() }
+		leaving = slices.Concat(members, leaving)
+		joining = slices.DeleteFunc(slices.Concat(members, joining), leaves)
 	}
 
 	next := &state.Group{Tenant: tenant, CreatedAt: s.now}
@@ -151,6 +157,9 @@ func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 
 	s.setMembership(tenant, source, c.GetName(), leaving, false)
 	s.setMembership(tenant, source, name, joining, true)
+	if change != nil {
+		s.PutGroupChange(change)
+	}
 	return command.Result{Generation: s.index}
 }
 
@@ -168,6 +177,8 @@ func (s step) checkScimGroup(c *command.PutScimGroup) command.Reject {
 		return r
 	}
 	switch {
+	case s.isGroupChanging(tenant, c.GetName(), c.GetNewName()):
+		return command.Stale
 	case s.Group(tenant, c.GetNewName()) != nil, old.GetScim() != nil && old.GetScim().GetSource() != scim.GetSource():
 		return command.Conflict
 	case old == nil && len(s.Groups(tenant)) >= maxRegistered:
@@ -210,8 +221,6 @@ func (s step) deleteGroup(c *command.DeleteGroup) command.Result {
 	if old.GetScim() == nil {
 		return r
 	}
-	source := old.GetScim().GetSource()
-	members := s.ScimUserIDs(c.GetTenant(), source, state.ScimMemberOf(c.GetName()))
-	s.setMembership(c.GetTenant(), source, c.GetName(), members, false)
+	s.moveMembers(&state.GroupChange{Tenant: c.GetTenant(), Name: c.GetName(), Source: old.GetScim().GetSource()})
 	return r
 }

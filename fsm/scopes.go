@@ -75,6 +75,9 @@ func (s step) putGroup(c *command.PutGroup) command.Result {
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+	if old == nil && s.GroupChange(next.GetTenant(), next.GetName()) != nil { // it would get those who have yet to leave
+		return reject(command.Conflict)
+	}
 	if old == nil && len(s.Groups(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}

@@ -172,6 +172,7 @@ func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	n.must(n.fillAuditBlock(t, "default"))
 	n.must(&command.SetFeatureLevel{Level: command.Level})
 	n.must(&command.PutOwnership{Ownership: ownership("Role/counted")})
+	n.must(scimGroup("sales", "trade", n.addLargeGroup()))
 	_, seen := blockBoundaries(t, n.snapshot())
 	for _, table := range state.Tables() {
 		assert.True(t, seen[table.Number], "table %q (%#x) is not in the snapshot; add a row to the test state above", table.Name, table.Number)

@@ -129,6 +129,8 @@ type Route struct {
 	// MaxBody, in bytes, lets a route take more than Limits.Body. Its handler must call ReadLargeBody once it has
 	// authenticated the caller, and before it uses the body.
 	MaxBody int
+	// PublicBody is for a route with MaxBody whose callers prove who they are only in the body. The server reads it before the handler runs.
+	PublicBody bool
 
 	// Unavailable, if set, is called before a request is answered with 429 or 503. It may return the error to
 	// send instead, or nil.

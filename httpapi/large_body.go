@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"hash/maphash"
 
 	"github.com/valyala/fasthttp"
@@ -15,12 +16,18 @@ const (
 	// largeBodyLanes is the number of lanes on which large bodies arrive, one at a time. Each route of each tenant has a random
 	// lane, so a caller who holds a body back delays few others.
 	largeBodyLanes = 256
+	// publicLanes is the same for routes with PublicBody, where each address has a random lane. Strangers thus take no place of an
+	// administrator, and few of each other.
+	publicLanes = 128
 )
+
+const busyWithLargeBodies = "this node is busy with other large requests; try again shortly"
 
 // largeBodies limits the memory that large request bodies take. Each channel is a semaphore.
 type largeBodies struct {
 	seed    maphash.Seed
 	lanes   [largeBodyLanes]chan struct{}
+	public  [publicLanes]chan struct{}
 	serving chan struct{}
 }
 
@@ -28,6 +35,9 @@ func newLargeBodies() *largeBodies {
 	b := &largeBodies{seed: maphash.MakeSeed(), serving: make(chan struct{}, maxLargeBodies)}
 	for i := range b.lanes {
 		b.lanes[i] = make(chan struct{}, 1)
+	}
+	for i := range b.public {
+		b.public[i] = make(chan struct{}, 1)
 	}
 	return b
 }
@@ -43,11 +53,34 @@ func (r *request) acquire(semaphore chan struct{}) error {
 		r.slots = append(r.slots, semaphore)
 		return nil
 	case <-r.deadline.Done():
-		return oauth.TemporarilyUnavailable.With("this node is busy with other large requests; try again shortly").WithRetryAfter(1)
+		return oauth.TemporarilyUnavailable.With(busyWithLargeBodies).WithRetryAfter(1)
 	}
 }
 
 func (s *Server) bodyLimit(r *request) int { return max(s.limits.Body, r.match.route.MaxBody) }
+
+func refuseSize(limit int) rejection {
+	return rejection{status: 413, detail: fmt.Sprintf("the request body is too large; this request may have %d bytes", limit)}
+}
+
+// awaitPublicLane waits until a route with PublicBody may read on beyond Limits.Body.
+func (s *Server) awaitPublicLane(c *fasthttp.RequestCtx, r *request) rejection {
+	lane := s.largeBodies.public[maphash.Comparable(s.largeBodies.seed, ClientIP(c))%publicLanes]
+	if r.acquire(lane) != nil {
+		return rejection{status: 503, code: oauth.TemporarilyUnavailable, detail: busyWithLargeBodies}
+	}
+	return rejection{}
+}
+
+// RefuseLargeBody returns a response with the status 413 if the body is beyond Limits.Body. It is for the requests to a route with
+// PublicBody that turn out to need no more.
+func RefuseLargeBody(c *fasthttp.RequestCtx) error {
+	r := requestOf(c)
+	if r == nil || len(c.PostBody()) <= r.server.limits.Body {
+		return nil
+	}
+	return oauth.InvalidRequest.Withf("%s", refuseSize(r.server.limits.Body).detail).WithStatus(fasthttp.StatusRequestEntityTooLarge)
+}
 
 // ReadLargeBody makes the body of a route with MaxBody available as c.PostBody, and does nothing for other routes. It
 // waits while the node is busy with other large bodies. The caller can hold a body back until it has lost its rights, so
@@ -79,11 +112,15 @@ func takesLargeBody(c *fasthttp.RequestCtx) bool {
 	return r != nil && r.match.route != nil && r.match.route.MaxBody > 0
 }
 
-func (s *Server) endLargeBody(c *fasthttp.RequestCtx, r *request) {
+func (r *request) releaseSlots() {
 	for _, semaphore := range r.slots {
 		<-semaphore
 	}
 	r.slots = nil
+}
+
+func (s *Server) endLargeBody(c *fasthttp.RequestCtx, r *request) {
+	r.releaseSlots()
 	if c.Request.IsBodyStream() { // its rest must never be read as the next request
 		c.SetConnectionClose()
 		drainBody(c, r.bodyReader(c))

@@ -69,11 +69,14 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 	if route.Stream {
 		_ = c.SetReadDeadline(r.deadline.deadline)
 		_ = c.SetWriteDeadline(r.deadline.deadline)
-	} else if route.MaxBody > 0 && (r.headers.chunked || r.headers.size > int64(s.limits.Body)) {
+	} else if route.MaxBody > 0 && !route.PublicBody && (r.headers.chunked || r.headers.size > int64(s.limits.Body)) {
 		defer s.endLargeBody(c, r)
-	} else if v := s.readBody(c, r); v.status != 0 {
-		s.rejectRequest(c, r, v)
-		return
+	} else {
+		defer r.releaseSlots()
+		if v := s.readBody(c, r); v.status != 0 {
+			s.rejectRequest(c, r, v)
+			return
+		}
 	}
 
 	r.credential = s.credentialOf(c) // before a handler rewrites the Authorization header
@@ -157,7 +160,7 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 		}
 	}
 	if r.isBodyHidden(h) || !r.match.route.Stream && r.headers.size > int64(s.bodyLimit(r)) {
-		return rejection{status: 413, detail: "the request body is too large"}
+		return refuseSize(s.bodyLimit(r))
 	}
 	return rejection{}
 }
@@ -263,7 +266,12 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 	defer func() { r.body = body }()
 	for {
 		if len(body) > s.bodyLimit(r) {
-			return rejection{status: 413, detail: "the request body is too large"}
+			return refuseSize(s.bodyLimit(r))
+		}
+		if len(body) > s.limits.Body && r.match.route.PublicBody && len(r.slots) == 0 {
+			if v := s.awaitPublicLane(c, r); v.status != 0 {
+				return v
+			}
 		}
 		if len(body) == cap(body) {
 			body = append(body, make([]byte, max(1024, cap(body)))...)[:len(body)]
@@ -287,7 +295,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 	}
 
 	if len(body) > s.bodyLimit(r) {
-		return rejection{status: 413, detail: "the request body is too large"}
+		return refuseSize(s.bodyLimit(r))
 	}
 	c.Request.SetBodyRaw(body)
 	return rejection{}

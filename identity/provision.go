@@ -55,8 +55,8 @@ type ExternalUser struct {
 
 // Limits for the roles and groups that an external store gives to one user.
 const (
-	maxStoreNames = 1024      // roles, and separately groups; Active Directory's own limit is 1015 groups
-	maxUserRecord = 120 << 10 // bytes; the record must fit into one Raft command
+	maxStoreNames = state.MaxGroups // roles, and separately groups
+	maxUserRecord = 120 << 10       // bytes beside the groups; with those, the record must fit into one Raft command
 )
 
 // ErrTooManyGroups means that an external store gives a user more roles or groups than a user record holds.
@@ -252,10 +252,16 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 		row.MappedBy = rulesFor(p.Rules, roles)
 	}
 
-	if len(roles) > maxStoreNames || len(groups) > maxStoreNames || proto.Size(row) > maxUserRecord {
-		return nil, ErrTooManyGroups
+	if len(roles) > maxStoreNames || len(groups) > maxStoreNames || sizeBesideGroups(row) > maxUserRecord {
+		return nil, ErrTooManyGroups.Sayingf("the user %s has more groups or roles than this server can store: %d groups and %d roles, "+
+			"of at most %d each, and %d bytes beside the groups, of at most %d; ask the administrator to map fewer of them",
+			username, len(groups), len(roles), maxStoreNames, sizeBesideGroups(row), maxUserRecord)
 	}
 	return row, nil
+}
+
+func sizeBesideGroups(u *state.User) int {
+	return proto.Size(u) - proto.Size(&state.User{Groups: u.GetGroups(), StoreGroups: u.GetStoreGroups()})
 }
 
 // droppedClaims returns the sorted names of the external user's claims that are missing from row, the user's

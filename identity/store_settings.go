@@ -189,7 +189,9 @@ func checkRecord(v *state.View, s *state.UserStore, entry *directory.Entry) []di
 	switch {
 	case errors.Is(err, ErrTooManyGroups):
 		return []directory.Step{{
-			Step: step, Detail: fmt.Sprintf("the user can't sign in with %d registered groups and %d roles; a record holds %d of each, in %d bytes", len(person.Groups), len(person.Roles), maxStoreNames, maxUserRecord),
+			Step: step,
+			Detail: fmt.Sprintf("the user can't sign in with %d registered groups and %d roles; a record holds %d of each, "+
+				"and %d bytes beside the groups", len(person.Groups), len(person.Roles), maxStoreNames, maxUserRecord),
 			Fix: "narrow group_base or group_filter to the groups that give roles",
 		}}
 	case err != nil:

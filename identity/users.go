@@ -182,10 +182,17 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	for _, m := range [...]struct {
 		field string
 		list  []string
+		limit int
 		given []string // names from an external store, which have their own limit
-	}{{"roles", p.Roles, old.GetStoreRoles()}, {"groups", p.Groups, old.GetStoreGroups()}, {"entitlements", p.Entitlements, nil}} {
-		if len(m.list) > maxItems+len(m.given) || slices.ContainsFunc(m.list, func(s string) bool { return s == "" || !isPlainText(s) }) {
-			return nil, validation.Errorf(m.field, "at most %d names, none empty, without control characters", maxItems)
+	}{
+		{"roles", p.Roles, maxItems, old.GetStoreRoles()}, {"groups", p.Groups, state.MaxGroups, old.GetStoreGroups()},
+		{"entitlements", p.Entitlements, maxItems, nil},
+	} {
+		if count := len(m.list) - len(m.given); count > m.limit {
+			return nil, errTooManyNames(m.field, p.Username, count, m.limit)
+		}
+		if slices.ContainsFunc(m.list, func(s string) bool { return s == "" || !isPlainText(s) }) {
+			return nil, validation.Errorf(m.field, "each name needs 1 to %d bytes, without control characters", maxText)
 		}
 	}
 
@@ -217,6 +224,22 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	})
 	u.StoreGroups = slices.DeleteFunc(u.StoreGroups, func(name string) bool { return !slices.Contains(p.Groups, name) })
 	return u, nil
+}
+
+func errTooManyNames(field, username string, count, limit int) error {
+	return validation.Errorf(field, "the user %s would have %d, and at most %d are allowed; remove some", username, count, limit)
+}
+
+// checkGroupLimit applies the lower limit of a cluster with older nodes, which could not change or disable such a user.
+func checkGroupLimit(v *state.View, next *state.User) error {
+	if next.CountOwnGroups() <= v.GroupLimit() {
+		return nil
+	}
+	old, err := v.User(next.GetTenant(), next.GetId())
+	if err != nil || len(next.GetGroups()) <= len(old.GetGroups()) || next.CountOwnGroups() <= old.CountOwnGroups() {
+		return err
+	}
+	return errTooManyNames("groups", next.GetUsername(), next.CountOwnGroups(), v.GroupLimit())
 }
 
 func badEmail(s string) bool {
@@ -377,6 +400,9 @@ func (u *Users) commitUser(ctx context.Context, change *command.PutUser) (*state
 	}
 
 	row, expect := change.GetUser(), change.GetExpect()
+	if err := checkGroupLimit(v, row); err != nil {
+		return nil, err
+	}
 	row.EmailKey = addressKey(row)
 	change.Login = command.LoginFrom(ctx)
 	change.PauseAgents = change.GetPauseAgents() && v.Counters().Level >= 2

@@ -33,6 +33,21 @@ func (s *Services) awaitAPIChange(ctx context.Context, c command.Command, result
 	if api == "" {
 		return result
 	}
+	isLeft := func(v *state.View) (bool, error) {
+		change, err := v.APIChange(tenant, api)
+		return change != nil, err
+	}
+	result, isDone := s.awaitBatches(ctx, result, &command.ContinueAPIChange{Tenant: tenant, Api: api}, isLeft)
+	if !isDone {
+		httpapi.NoteUnderWay(ctx, api)
+	}
+	return result
+}
+
+// awaitBatches proposes next until no work is left, or most of the request's time is up. It returns result with the batches' events.
+func (s *Services) awaitBatches(
+	ctx context.Context, result command.Result, next command.Command, isLeft func(*state.View) (bool, error),
+) (_ command.Result, isDone bool) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*3/4)
@@ -40,23 +55,18 @@ func (s *Services) awaitAPIChange(ctx context.Context, c command.Command, result
 	}
 
 	for {
-		change, err := s.node.LocalView().APIChange(tenant, api)
-		if err == nil && change == nil {
-			return result
+		left, err := isLeft(s.node.LocalView())
+		if err != nil || !left || ctx.Err() != nil {
+			return result, err == nil && !left
 		}
-		if err != nil || ctx.Err() != nil {
-			break
-		}
-		batch, err := s.continueAPIChange(ctx, change)
+		batch, err := s.runBatch(ctx, next)
 		if err != nil || batch.Reject != command.Accepted {
-			break
+			return result, false
 		}
-		result.Seq = batch.Seq
+		result.Seq = max(result.Seq, batch.Seq)
 		result.Head = batch.Head
 		result.Index = batch.Index
 	}
-	httpapi.NoteUnderWay(ctx, api)
-	return result
 }
 
 // ResumeAPIChanges finishes the changes of APIs that have yet to reach some subscribers, such as those of a leader that has crashed.
@@ -69,7 +79,7 @@ func (s *Services) ResumeAPIChanges(ctx context.Context) error {
 		}
 
 		for _, change := range changes {
-			result, err := s.continueAPIChange(ctx, change)
+			result, err := s.runBatch(ctx, &command.ContinueAPIChange{Tenant: change.GetTenant(), Api: change.GetApi()})
 			if err != nil {
 				return fmt.Errorf("continue the change of the API %q in tenant %q: %w", change.GetApi(), change.GetTenant(), err)
 			}
@@ -80,7 +90,7 @@ func (s *Services) ResumeAPIChanges(ctx context.Context) error {
 	}
 }
 
-// continueAPIChange runs one batch. It needs neither a permission nor an audit row, since the change has had both.
-func (s *Services) continueAPIChange(ctx context.Context, change *state.APIChange) (command.Result, error) {
-	return s.Outage.Propose(command.WithoutKey(ctx), &command.ContinueAPIChange{Tenant: change.GetTenant(), Api: change.GetApi()})
+// runBatch proposes one batch of a change. It needs neither a permission nor an audit row, since the change has had both.
+func (s *Services) runBatch(ctx context.Context, batch command.Command) (command.Result, error) {
+	return s.Outage.Propose(command.WithoutKey(ctx), batch)
 }

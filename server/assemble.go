@@ -212,6 +212,7 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if result.Err() == nil {
 		s.queueSignOuts(leaver)
 		result = s.awaitAPIChange(ctx, c, result)
+		result = s.awaitGroupChange(ctx, c, result)
 	}
 	s.Mail.SendAlert(ctx, alert, result)
 	s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)

@@ -52,6 +52,7 @@ func (s *Server) leaderJobs() []cluster.Job {
 		job("silent-gateways", 5*time.Second, func(ctx context.Context) error { return s.services.pollers.CloseSilent(ctx) }),
 		job("pending-changes", 2*time.Second, func(ctx context.Context) error { return s.services.apps.RunPendingChanges(ctx) }),
 		job("api-changes", time.Second, func(ctx context.Context) error { return s.services.ResumeAPIChanges(ctx) }),
+		job("group-changes", time.Second, func(ctx context.Context) error { return s.services.ResumeGroupChanges(ctx) }),
 		job("api-key-reviews", time.Second, func(ctx context.Context) error { return s.services.apiKeys.RunReviews(ctx) }),
 		job("team-mails", 5*time.Second, func(ctx context.Context) error { return s.services.Mail.TellTeams(ctx) }),
 		job("compare-key-managers", 10*time.Minute, func(ctx context.Context) error { return s.services.apps.RunCompare(ctx) }),

@@ -566,6 +566,7 @@ paths:
           application/json: {schema: {type: object}}
       responses:
         '200': {$ref: '#/components/responses/SCIMMessage'}
+        '204': {description: 'Changed. The group has more than 1,000 members, and the request selects no attributes'}
         default: {$ref: '#/components/responses/SCIMError'}
     delete:
       operationId: scimDeleteGroup

@@ -101,7 +101,7 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 // maxPayload returns the size limit of a command in bytes, with its audit row.
 func maxPayload(k Kind) int {
 	switch k {
-	case KindPutAPI, KindPutScimGroup, KindRecordCounts, KindAudited:
+	case KindPutAPI, KindPutUser, KindPutScimGroup, KindRecordCounts, KindAudited:
 		return MaxAPI + MaxCommand
 	}
 	return MaxCommand

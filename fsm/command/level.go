@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
@@ -48,6 +49,9 @@ func MessageLevel(m protoreflect.Message) uint64 { return levelTable(levels[:]).
 
 func (t levelTable) ofCommand(c Command) uint64 {
 	level := max(t.ofKind(c.Kind()), t.ofMessage(c.ProtoReflect()))
+	if c.Kind() == KindPutUser && proto.Size(c) > MaxCommand { // a node of level 1 takes none that large
+		level = max(level, 2)
+	}
 	if a, ok := c.(*Audited); ok {
 		level = max(level, t.ofKind(Kind(a.GetOf())))
 		if inner, err := a.DecodeInner(); err == nil {

@@ -25,11 +25,16 @@ func (v *View) APIChanges() ([]*APIChange, error) {
 	}), err
 }
 
-// HasBatchesLeft reports whether a change has yet to reach some of a tenant's subscriptions or API keys. It reads from disk.
+// HasBatchesLeft reports whether a change has yet to reach some of a tenant's subscriptions, API keys or users. It reads from disk.
 func (v *View) HasBatchesLeft(tenant string) (bool, error) {
 	apis, err := v.lastParts(tableAPIChanges, "", 1, tenant)
 	if err != nil || len(apis) > 0 {
 		return len(apis) > 0, err
+	}
+
+	groups, err := v.GroupChangesIn(tenant)
+	if err != nil || len(groups) > 0 {
+		return len(groups) > 0, err
 	}
 
 	reviewed, err := v.APIKeyReviews(math.MaxInt)

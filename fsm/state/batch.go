@@ -63,7 +63,7 @@ func (b *Batch) Commit(index, term uint64) (*View, error) {
 	sum := highwayhash.Sum(b.changes, chainKey)
 	next := &View{
 		applied: Applied{Index: index, Term: term, Chain: sum}, counters: b.counters, cluster: b.cluster,
-		largeTables: b.largeTables, decoded: b.decoded, db: b.db, onRead: b.onRead,
+		largeTables: b.largeTables, decoded: b.decoded, scimPages: b.scimPages, db: b.db, onRead: b.onRead,
 	}
 	b.w.Set(keyApplied, next.applied.encode())
 	if err := b.w.Commit(); err != nil {

@@ -289,6 +289,11 @@ func (r Rules) HasFormerHolders(target Ref) (bool, error) {
 	if r.has(target) {
 		return false, nil
 	}
+	if target.Kind == RefGroup {
+		if change, err := r.v.GroupChange(r.tenant, target.Name); change != nil || err != nil {
+			return change != nil, err
+		}
+	}
 	if d, err := r.v.Deletion(r.tenant, target.Kind, target.Name); d == nil || err != nil {
 		return false, err
 	}

@@ -12,11 +12,8 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// Limits of SCIM provisioning.
-const (
-	MaxScimSources = 100 // of a tenant
-	MaxScimGroups  = 256 // of a user
-)
+// MaxScimSources limits the sources of a tenant.
+const MaxScimSources = 100
 
 // The values of ScimSource.JoinBy, which are names of SCIM attributes.
 const (
@@ -74,13 +71,20 @@ func scimTermsOf(u *User) []string {
 func (b *Batch) indexScimUser(old, next *User) {
 	before, after := scimTermsOf(old), scimTermsOf(next)
 	moves := old.GetScim().GetSource() != next.GetScim().GetSource()
+	for _, u := range []*User{old, next} {
+		if moves && u.GetScim() != nil {
+			b.scimPages = b.scimPages.without(u.GetTenant(), u.GetScim().GetSource())
+		}
+	}
+
+	had, has := slices.Sorted(slices.Values(before)), slices.Sorted(slices.Values(after))
 	for _, term := range before {
-		if moves || !slices.Contains(after, term) {
+		if _, stays := slices.BinarySearch(has, term); moves || !stays {
 			b.delete(storage.Key(tableScimUsers, old.GetTenant(), old.GetScim().GetSource(), term, old.GetId()))
 		}
 	}
 	for _, term := range after {
-		if moves || !slices.Contains(before, term) {
+		if _, exists := slices.BinarySearch(had, term); moves || !exists {
 			b.set(storage.Key(tableScimUsers, next.GetTenant(), next.GetScim().GetSource(), term, next.GetId()), nil, nil)
 		}
 	}
@@ -94,6 +98,16 @@ func (v *View) ScimUserIDs(tenant, source, term string) ([]string, error) {
 // ScimUserIDs is View.ScimUserIDs with the batch's own writes.
 func (b *Batch) ScimUserIDs(tenant, source, term string) []string {
 	return must(lastParts(b.w.Scan, tableScimUsers, "", math.MaxInt, tenant, source, term))
+}
+
+// FirstScimUserIDs is ScimUserIDs for at most limit users.
+func (v *View) FirstScimUserIDs(tenant, source, term string, limit int) ([]string, error) {
+	return v.lastParts(tableScimUsers, "", limit, tenant, source, term)
+}
+
+// ScimUserIDsAfter is ScimUserIDs for at most limit users who follow the one with the ID after.
+func (b *Batch) ScimUserIDsAfter(tenant, source, term, after string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableScimUsers, after, limit, tenant, source, term))
 }
 
 // EachUserOfStore calls fn for the users whose account comes from a provider or directory, until fn returns an error.

@@ -388,6 +388,84 @@ func (x *ScimLeaver) GetNameTerm() string {
 	return ""
 }
 
+// GroupChange is the progress of a source's users who leave a large group in batches, because it was deleted, released or
+// renamed (ADR 48).
+type GroupChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,440,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,441,opt,name=name,proto3" json:"name,omitempty"` // the name that they lose
+	Source        string                 `protobuf:"bytes,442,opt,name=source,proto3" json:"source,omitempty"`
+	NewName       string                 `protobuf:"bytes,443,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // the name that they get instead, or ""
+	After         string                 `protobuf:"bytes,444,opt,name=after,proto3" json:"after,omitempty"`                    // the ID of the last user so far
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupChange) Reset() {
+	*x = GroupChange{}
+	mi := &file_fsm_state_scim_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupChange) ProtoMessage() {}
+
+func (x *GroupChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_scim_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
+func (*GroupChange) Descriptor() ([]byte, []int) {
+	return file_fsm_state_scim_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *GroupChange) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *GroupChange) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupChange) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *GroupChange) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+func (x *GroupChange) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
 var File_fsm_state_scim_proto protoreflect.FileDescriptor
 
 const file_fsm_state_scim_proto_rawDesc = "" +
@@ -435,7 +513,13 @@ const file_fsm_state_scim_proto_rawDesc = "" +
 	"\n" +
 	"ScimLeaver\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x1b\n" +
-	"\tname_term\x18\x02 \x01(\tR\bnameTermB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\tname_term\x18\x02 \x01(\tR\bnameTerm\"\x87\x01\n" +
+	"\vGroupChange\x12\x17\n" +
+	"\x06tenant\x18\xb8\x03 \x01(\tR\x06tenant\x12\x13\n" +
+	"\x04name\x18\xb9\x03 \x01(\tR\x04name\x12\x17\n" +
+	"\x06source\x18\xba\x03 \x01(\tR\x06source\x12\x1a\n" +
+	"\bnew_name\x18\xbb\x03 \x01(\tR\anewName\x12\x15\n" +
+	"\x05after\x18\xbc\x03 \x01(\tR\x05afterB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_scim_proto_rawDescOnce sync.Once
@@ -449,12 +533,13 @@ func file_fsm_state_scim_proto_rawDescGZIP() []byte {
 	return file_fsm_state_scim_proto_rawDescData
 }
 
-var file_fsm_state_scim_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_fsm_state_scim_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_fsm_state_scim_proto_goTypes = []any{
-	(*ScimSource)(nil), // 0: keyraft.state.v1.ScimSource
-	(*ScimUser)(nil),   // 1: keyraft.state.v1.ScimUser
-	(*ScimGroup)(nil),  // 2: keyraft.state.v1.ScimGroup
-	(*ScimLeaver)(nil), // 3: keyraft.state.v1.ScimLeaver
+	(*ScimSource)(nil),  // 0: keyraft.state.v1.ScimSource
+	(*ScimUser)(nil),    // 1: keyraft.state.v1.ScimUser
+	(*ScimGroup)(nil),   // 2: keyraft.state.v1.ScimGroup
+	(*ScimLeaver)(nil),  // 3: keyraft.state.v1.ScimLeaver
+	(*GroupChange)(nil), // 4: keyraft.state.v1.GroupChange
 }
 var file_fsm_state_scim_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -476,7 +561,7 @@ func file_fsm_state_scim_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_scim_proto_rawDesc), len(file_fsm_state_scim_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

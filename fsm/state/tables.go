@@ -116,6 +116,7 @@ const (
 	tableRunningUsage          byte = 0x6c
 	tableAPIChanges            byte = 0x6d
 	tableUsageBooks            byte = 0x6e
+	tableGroupChanges          byte = 0x6f
 	tableOwnershipCounts       byte = 0x70
 
 	// lastTable is the highest table number.
@@ -263,6 +264,8 @@ var tables = []Table{
 	{Number: tableAPIKeyReviews, Name: "review of api keys", Key: "tenant", Record: &APIKeyReview{},
 		Restore: RestoreDerived, content: holdsHistory, owner: perTenant},
 	{Number: tableAPIChanges, Name: "change of api", Key: "tenant|api", Record: &APIChange{},
+		Restore: RestoreCustom, content: holdsHistory, owner: perTenant},
+	{Number: tableGroupChanges, Name: "change of group", Key: "tenant|name", Record: &GroupChange{},
 		Restore: RestoreCustom, content: holdsHistory, owner: perTenant},
 	{Number: tableTenantTokens, Name: "admin token of tenant", Key: "tenant|id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},

@@ -6,6 +6,20 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
+// MaxGroups limits the groups that a user is given here, and separately those from her directory. Active Directory's own limit is 1,015.
+const MaxGroups = 1024
+
+// GroupLimit returns MaxGroups, or the lower limit before feature level 2 for the groups that a user is given here.
+func (v *View) GroupLimit() int {
+	if v.Counters().Level < 2 {
+		return 256
+	}
+	return MaxGroups
+}
+
+// CountOwnGroups returns the number of the user's groups that do not come from her directory.
+func (u *User) CountOwnGroups() int { return len(u.GetGroups()) - len(u.GetStoreGroups()) }
+
 // PutUser writes a user and updates the indexes. old is the previous record, or nil.
 func (b *Batch) PutUser(old, u *User) {
 	if old != nil && old.GetKey() != u.GetKey() {

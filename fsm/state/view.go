@@ -31,6 +31,7 @@ type View struct {
 	cluster     *Cluster // cached from tree, because every request needs it; may be nil
 	largeTables rows
 	decoded     *clientCache
+	scimPages   *scimPages
 	db          watchedDB
 	host        *TenantHost
 	onRead      func(table byte) // see storage.Options.OnRead
@@ -78,7 +79,7 @@ func (v *View) HostIssuer(tenant string) string {
 
 // Load builds the first View from a newly opened store. An empty store gives a View at index 0.
 func Load(db *storage.DB) (*View, error) {
-	v := &View{db: watchedDB{db, Watch{ofStore: &rowErrors{}}}, decoded: newClientCache(), onRead: db.OnRead()}
+	v := &View{db: watchedDB{db, Watch{ofStore: &rowErrors{}}}, decoded: newClientCache(), scimPages: &scimPages{}, onRead: db.OnRead()}
 	raw, err := db.Get(keyApplied)
 	if errors.Is(err, storage.ErrNotFound) {
 		return v, v.load()

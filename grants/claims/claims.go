@@ -320,7 +320,10 @@ func checkSize(claims []tokens.Claim) error {
 		size += len(`,"":`) + len(claim.Name) + len(claim.JSON)
 	}
 	if size > clients.MaxClaimBytes {
-		return oauth.InvalidRequest.Withf("the token's custom claims have %d bytes, of at most %d; ask the tenant's administrator to put fewer of them into tokens", size, clients.MaxClaimBytes)
+		largest := slices.MaxFunc(claims, func(a, b tokens.Claim) int { return len(a.JSON) - len(b.JSON) })
+		return oauth.InvalidRequest.Withf("the token's custom claims have %d bytes, of at most %d, and the largest is %s; "+
+			"ask the tenant's administrator to filter it with only in its claim rule, or to set that rule's targets to userinfo",
+			size, clients.MaxClaimBytes, largest.Name)
 	}
 	for _, claim := range claims {
 		// Each value was checked alone, but merging large objects can give one with too many members.

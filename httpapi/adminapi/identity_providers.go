@@ -74,7 +74,8 @@ func (a *api) providerEndpoints() []endpoint {
 		return row[providerBody]{p.GetName(), providerBodyOf(p), toSeconds(p.GetCreatedAt()), p.GetGeneration(), ""}
 	}
 	g := &collection[providerBody]{
-		path: path, list: "identity providers", noun: "identity provider",
+		maxBody: maxMetadataBody,
+		path:    path, list: "identity providers", noun: "identity provider",
 		binKind: state.BinIdentityProvider, deleteQuery: []string{purgeParam},
 		issuers: func(in *providerBody) []string { return []string{in.record.GetIssuer()} },
 		rows: func(v *state.View, tenant string) access.Reader[row[providerBody]] {
@@ -136,7 +137,9 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 			return invalidField("metadata", "it describes no identity provider (IDPSSODescriptor)")
 		}
 		p.Issuer = e.ID
-		p.Metadata = []byte(text)
+		if p.Metadata, err = r.metadataToStore(text, e.ID); err != nil {
+			return err
+		}
 	default:
 		p.MetadataUri = text
 	}

@@ -94,7 +94,8 @@ func (a *api) issuerEndpoints() []endpoint {
 		return row[issuerBody]{i.RecordName(), issuerBodyOf(i), toSeconds(i.GetCreatedAt()), i.GetGeneration(), ""}
 	}
 	g := &collection[issuerBody]{
-		path: "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", defaultKey: "issuer",
+		maxBody: maxMetadataBody,
+		path:    "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", defaultKey: "issuer",
 		renameFields: func(_ *request, members map[string]json.RawMessage) error {
 			if string(members["bearer_token"]) == "null" { // a merge patch would drop it, and so keep the token
 				members["bearer_token"] = json.RawMessage(`""`)

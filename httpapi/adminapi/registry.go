@@ -26,6 +26,7 @@ type collection[T any] struct {
 	defaultKey       string                                       // the field of T that gives the name if key is missing; optional
 	deleteQuery      []string                                     // query parameters of DELETE
 	updateQuery      []string                                     // query parameters of PUT and PATCH
+	maxBody          int                                          // of a write; see httpapi.Route.MaxBody
 	apiScope         bool                                         // oauth.ScopeAPIs is sufficient for listing
 	renameFields     func(r *request, sent access.Document) error // resolves field aliases; optional
 	rows             func(v *state.View, tenant string) access.Reader[row[T]]
@@ -94,14 +95,20 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	}
 
 	all := []endpoint{
-		{method: "POST", path: g.path, tenanted: true, idempotent: true, query: createQuery, serve: with(g.handleCreate)},
+		{method: "POST", path: g.path, tenanted: true, idempotent: true, query: createQuery, maxBody: g.maxBody, serve: with(g.handleCreate)},
 		{
 			method: "GET", path: g.path, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"},
 			apiScope: g.apiScope, serve: with(g.handleList),
 		},
 		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: with(g.handleGet)},
-		{method: "PUT", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePut)},
-		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePatch)},
+		{
+			method: "PUT", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, maxBody: g.maxBody,
+			serve: with(g.handlePut),
+		},
+		{
+			method: "PATCH", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, maxBody: g.maxBody,
+			serve: with(g.handlePatch),
+		},
 		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
 	}
 

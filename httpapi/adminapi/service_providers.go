@@ -41,7 +41,8 @@ func (a *api) applicationEndpoints() []endpoint {
 		return row[applicationBody]{p.GetEntityId(), applicationBodyOf(p), toSeconds(p.GetCreatedAt()), p.GetGeneration(), "entity_id"}
 	}
 	g := &collection[applicationBody]{
-		path: "/admin/v1/service-providers", list: "service providers", noun: "service provider", key: "entity_id",
+		maxBody: maxMetadataBody,
+		path:    "/admin/v1/service-providers", list: "service providers", noun: "service provider", key: "entity_id",
 		rows: func(v *state.View, tenant string) access.Reader[row[applicationBody]] {
 			return rowsOf(v.ServiceProviders(tenant), line, (*state.ServiceProvider).GetEntityId, (*state.ServiceProvider).GetDisplayName)
 		},
@@ -87,7 +88,11 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 	if err != nil {
 		return err
 	}
-	p := applicationFields.ToRecord(in, &state.ServiceProvider{Tenant: r.tenant, EntityId: entity, Metadata: []byte(text)})
+	metadata, err := r.metadataToStore(text, e.ID)
+	if err != nil {
+		return err
+	}
+	p := applicationFields.ToRecord(in, &state.ServiceProvider{Tenant: r.tenant, EntityId: entity, Metadata: metadata})
 	p.NameFormat = nameFormats()[in.NameFormat]
 	in.record = p
 	switch {

@@ -27,15 +27,21 @@ const oldHashes = "old_password_hash"
 // userEndpoints returns the endpoints that manage the users in a tenant's built-in store.
 func (a *api) userEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: usersPath, tenanted: true, idempotent: true, serve: a.createUser},
+		{method: "POST", path: usersPath, tenanted: true, idempotent: true, maxBody: maxUserBody, serve: a.createUser},
 		{
 			method: "GET", path: usersPath, tenanted: true, offersStale: true,
 			query: []string{"limit", "cursor", "search", "order", "username", "locked", "unapproved", "imported", oldHashes},
 			serve: a.listUsers,
 		},
 		{method: "GET", path: usersPath + "/{id}", tenanted: true, offersStale: true, serve: a.getUser},
-		{method: "PUT", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.putUser},
-		{method: "PATCH", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout}, serve: a.patchUser},
+		{
+			method: "PUT", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout},
+			maxBody: maxUserBody, serve: a.putUser,
+		},
+		{
+			method: "PATCH", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout},
+			maxBody: maxUserBody, serve: a.patchUser,
+		},
 		{
 			method: "DELETE", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout, purgeParam},
 			serve: a.deleteUser,
@@ -498,3 +504,6 @@ func (a *api) unlockAll(r *request, keys []string) error {
 	}
 	return nil
 }
+
+// maxUserBody is the size of a request that fits a user with all her groups, in bytes.
+const maxUserBody = 1 << 20

@@ -25,6 +25,7 @@ import (
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/wso2"
+	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -110,11 +111,11 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		// A grant requests a fresher view if it needs one (grants.Grant.Freshness).
 		{
 			Method: "POST", Path: TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
-			Serve: token.serve, Unavailable: keepPolling, Outage: outage.Serve,
+			Serve: token.serve, Unavailable: keepPolling, Outage: outage.Serve, MaxBody: saml.MaxForm, PublicBody: true,
 		},
 		{
 			Method: "POST", Path: wso2TokenPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Local,
-			Serve: requireWSO2(token.serve), Unavailable: keepPolling, Outage: outage.Serve,
+			Serve: requireWSO2(token.serve), Unavailable: keepPolling, Outage: outage.Serve, MaxBody: saml.MaxForm, PublicBody: true,
 		},
 		{
 			Method: "POST", Path: IntrospectPath, Tenanted: true, Class: httpapi.OAuth, Read: state.Linearizable,

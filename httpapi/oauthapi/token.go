@@ -50,6 +50,11 @@ func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		Form:        &w.form,
 		Proof:       httpapi.DPoP(c),
 	}
+	if w.req.GrantType != string(oauth.GrantSAML2Bearer) {
+		if err := httpapi.RefuseLargeBody(c); err != nil {
+			return err
+		}
+	}
 	if w.req.GrantType == wso2.DeviceCode && wso2.Enabled(v, httpapi.TenantID(c)) {
 		w.req.GrantType = string(oauth.GrantDeviceCode)
 	}

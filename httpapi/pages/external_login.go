@@ -54,13 +54,16 @@ func (p *pages) federationRoutes(
 	route := func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route {
 		return plain(method, path, read, p.withTenantLimit(serve))
 	}
+	consumer := route("POST", federation.ConsumerPath, state.Linearizable, p.consumeSAML)
+	consumer.MaxBody, consumer.PublicBody = saml.MaxForm, true
+
 	return []httpapi.Route{
 		route("GET", providerLoginPath, state.Linearizable, p.handleProviderLogin),
 		route("GET", federation.CallbackPath+"{provider}", state.Linearizable, p.handleCallback),
 		route("GET", federation.PostLogoutPath, state.Linearizable, p.handleLogoutCallback),
 		route("GET", connectPath, state.Linearizable, p.handleConnect),
 		route("POST", connectPath, state.Linearizable, withUserForm(AccountPath, stepUpFormAge, p.handleDisconnect)),
-		route("POST", federation.ConsumerPath, state.Linearizable, p.consumeSAML),
+		consumer,
 		route("GET", saml.MetadataPath, state.Linearizable, p.samlMetadata),
 		route("GET", federation.SSOPath, state.Linearizable, p.samlLogin),
 		route("POST", federation.SSOPath, state.Linearizable, p.samlLogin),

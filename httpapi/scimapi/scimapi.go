@@ -72,7 +72,7 @@ func Routes(d Deps) []httpapi.Route {
 			d.route("GET", k.Endpoint, search(k)),
 			d.route("POST", k.Endpoint+"/.search", search(k)),
 			d.route("GET", item, func(x *call) error { return x.respond(x.Get(k, x.id)) }),
-			d.route("DELETE", item, func(x *call) error { return x.respondDeleted(x.Delete(x.ctx, k, x.id)) }),
+			d.route("DELETE", item, func(x *call) error { return x.respondEmpty(x.Delete(x.ctx, k, x.id)) }),
 		)
 		for _, write := range []httpapi.Route{
 			d.route("POST", k.Endpoint, func(x *call) error { return x.respond(x.Create(x.ctx, k, x.body)) }),
@@ -249,6 +249,8 @@ func (x *call) respond(result scim.Result, err error) error {
 	x.http.Response.Header.Set(fasthttp.HeaderETag, result.Version)
 	x.http.Response.Header.Set(fasthttp.HeaderLocation, result.Location)
 	switch {
+	case result.Body == nil:
+		return x.respondEmpty(nil)
 	case x.http.IsPost():
 		return x.writeWithReceipt(fasthttp.StatusCreated, result.Body)
 	case x.isRead() && scim.MatchesVersion(string(x.http.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)), result.Version):
@@ -258,7 +260,7 @@ func (x *call) respond(result scim.Result, err error) error {
 	return x.writeWithReceipt(fasthttp.StatusOK, result.Body)
 }
 
-func (x *call) respondDeleted(err error) error {
+func (x *call) respondEmpty(err error) error {
 	if err != nil || x.wait == 0 {
 		return httpapi.NoContentOr(x.http, err)
 	}
@@ -271,13 +273,18 @@ func (x *call) writeWithReceipt(status int, body scim.Object) error {
 	if x.wait == 0 {
 		return x.write(status, body)
 	}
-	v, err := access.AwaitView(x.ctx, x.deps.View, state.Linearizable)
+	deadline := time.Now().Add(x.wait)
+	ctx, cancel := context.WithDeadline(httpapi.Context(x.http), deadline)
+	defer cancel()
+	_, errBatches := x.AwaitGroups(ctx)
+
+	v, err := access.AwaitView(httpapi.Context(x.http), x.deps.View, state.Linearizable)
 	if err != nil {
 		return err
 	}
 	revocation := wire.Revocation{Tenant: x.Source.GetTenant(), Epoch: v.Epoch(), At: x.http.Time()}
-	lines, complete := x.deps.Receipt(httpapi.Context(x.http), revocation, x.wait, nil)
-	receipt := scim.Object{"epoch": v.Epoch(), "seq": v.Head(), "complete": complete, "receipt": access.NonNil(lines)}
+	lines, complete := x.deps.Receipt(httpapi.Context(x.http), revocation, max(time.Until(deadline), time.Millisecond), nil)
+	receipt := scim.Object{"epoch": v.Epoch(), "seq": v.Head(), "complete": complete && errBatches == nil, "receipt": access.NonNil(lines)}
 	schemas, _ := body["schemas"].([]any)
 	body["schemas"], body[receiptURN] = append(schemas, receiptURN), receipt
 	return x.write(status, body)

@@ -311,7 +311,7 @@ type providerToken struct {
 // verifyToken checks the signature, issuer, audience and times of a provider's JWT and returns it with its
 // claims.
 func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *discovery, text string, now int64) (*providerToken, error) {
-	t, err := verify.Parse(text)
+	t, err := verify.ParseUpTo(text, maxResponse) // it may list a thousand groups
 	if err != nil {
 		return nil, fmt.Errorf("its token is malformed: %w", err)
 	}
@@ -411,7 +411,7 @@ func mergeAccessTokenRoles(p *state.IdentityProvider, access string, claims map[
 	if p.GetRolesClaim() == "" || oauth.FindClaim(claims, p.GetRolesClaim()) != nil {
 		return
 	}
-	t, err := verify.Parse(access)
+	t, err := verify.ParseUpTo(access, maxResponse)
 	var fields map[string]json.RawMessage
 	if err != nil || json.Unmarshal([]byte(t.Claims.Raw), &fields) != nil {
 		return

@@ -49,7 +49,7 @@ type Login struct {
 
 // Size limits for an assertion's attribute values.
 const (
-	maxValues = 1000
+	maxValues = 2500 // room for all groups and roles of a user
 	maxText   = 16 << 10
 )
 

@@ -21,6 +21,8 @@ const (
 	MaxRequest  = 16 << 10 // a request, or the answer to a logout; it fits a signature with a chain of three certificates
 	MaxMessage  = 256 << 10
 	MaxMetadata = 1 << 20
+	// MaxForm is the size of a form that fits MaxMessage in base64, with line breaks and percent escapes.
+	MaxForm = 2 * MaxMessage
 
 	maxDepth      = 64
 	maxAttributes = 64

@@ -102,6 +102,44 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	return out, err
 }
 
+// ShortenMetadata returns a document with only the parts that ReadMetadata reads for the entity id. It leaves out a federation's other
+// members, logos, contacts and signatures.
+func ShortenMetadata(text, id string) ([]byte, error) {
+	root, err := parse([]byte(text), metadataLimits)
+	if err != nil {
+		return nil, err
+	}
+	pruneMetadata(root, id)
+	return write(root)
+}
+
+// pruneMetadata removes the unused children of e, and reports whether any are left.
+func pruneMetadata(e *etree.Element, id string) bool {
+	var used []*etree.Element
+	for _, c := range e.ChildElements() {
+		switch c.Tag {
+		case "EntitiesDescriptor", "IDPSSODescriptor", "SPSSODescriptor":
+			if pruneMetadata(c, id) {
+				used = append(used, c)
+			}
+		case "EntityDescriptor":
+			if attr(c, "entityID") == id && pruneMetadata(c, id) {
+				used = append(used, c)
+			}
+		case "KeyDescriptor", "SingleSignOnService", "SingleLogoutService", "AssertionConsumerService", "NameIDFormat":
+			used = append(used, c)
+		}
+	}
+
+	for i := len(e.Child) - 1; i >= 0; i-- {
+		e.RemoveChildAt(i)
+	}
+	for _, c := range used {
+		e.AddChild(c)
+	}
+	return len(used) > 0
+}
+
 func readRole(entity *etree.Element, tag string) (*Role, error) {
 	e := findChild(entity, nsMetadata, tag)
 	if e == nil || !strings.Contains(" "+attr(e, "protocolSupportEnumeration")+" ", " "+nsProtocol+" ") {

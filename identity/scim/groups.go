@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -45,8 +46,10 @@ func (s groupStore) candidates(f *condition) ([]string, error) {
 	}), nil
 }
 
-func (s groupStore) membersOf(name string) ([]string, error) {
-	return s.View.ScimUserIDs(s.Source.GetTenant(), s.Source.GetName(), state.ScimMemberOf(name))
+func (s groupStore) page(skip, count int) ([]string, int, error) {
+	ids := slices.Sorted(maps.Keys(s.byID))
+	rest := ids[min(skip, len(ids)):]
+	return rest[:min(count, len(rest))], len(ids), nil
 }
 
 func (s groupStore) read(id string, withMembers bool) (Object, error) {
@@ -54,26 +57,31 @@ func (s groupStore) read(id string, withMembers bool) (Object, error) {
 	if g == nil {
 		return nil, errNotFound
 	}
+	doc := s.describe(g)
+	if withMembers {
+		ids, err := s.membersOf(g.GetName(), math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
+		doc["members"] = s.listMembers(ids)
+	}
+	return doc, nil
+}
+
+// describe returns a group without its members.
+func (s groupStore) describe(g *state.Group) Object {
 	doc := Object{"displayName": g.GetScim().GetDisplayName()}
 	if external := g.GetScim().GetExternalId(); external != "" {
 		doc["externalId"] = external
 	}
-	if withMembers {
-		ids, err := s.membersOf(g.GetName())
-		if err != nil {
-			return nil, err
-		}
-		members := make([]any, len(ids))
-		for i, user := range ids {
-			members[i] = Object{"value": user, "type": "User", "$ref": s.locationOf(Users, user)}
-		}
-		doc["members"] = members
-	}
-	return s.addMeta(Groups, doc, id, g.GetCreatedAt(), g.GetScim().GetUpdatedAt(), g.GetGeneration()), nil
+	return s.addMeta(Groups, doc, g.GetScim().GetId(), g.GetCreatedAt(), g.GetScim().GetUpdatedAt(), g.GetGeneration())
 }
 
 func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
 	id, name := rand.Text(), textOf(doc["displayName"])
+	if err := s.settle(ctx, name); err != nil {
+		return "", err
+	}
 	old := s.View.Group(s.Source.GetTenant(), name)
 	administers := s.View.IsAdministrator(&state.User{Tenant: s.Source.GetTenant(), Groups: []string{name}})
 	if !s.Source.GetAdoptExisting() || old == nil || old.GetScim() != nil || administers {
@@ -81,18 +89,31 @@ func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
 			return "", err
 		}
 	}
-	return id, s.write(ctx, id, doc, &command.PutScimGroup{Name: name, Expect: old.GetGeneration()})
+	members, err := s.membersAtStake(name)
+	if err != nil {
+		return "", err
+	}
+	return id, s.write(ctx, id, doc, members, &command.PutScimGroup{Name: name, Expect: old.GetGeneration()})
 }
 
 func (s groupStore) update(ctx context.Context, id string, change edit) error {
 	old := s.byID[id]
-	doc, err := s.read(id, true)
-	if err != nil {
-		return err
+	if old == nil {
+		return errNotFound
 	}
 	if err := s.checkVersion(old.GetGeneration()); err != nil {
 		return err
 	}
+	if err := s.settle(ctx, old.GetName()); err != nil {
+		return err
+	}
+
+	members, err := s.membersAtStake(old.GetName())
+	if err != nil {
+		return err
+	}
+	doc := s.describe(old)
+	doc["members"] = s.listMembers(members)
 	if doc, err = change(doc); err != nil {
 		return err
 	}
@@ -104,13 +125,16 @@ func (s groupStore) update(ctx context.Context, id string, change edit) error {
 			return err
 		}
 		if !named && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
+			if err := s.settle(ctx, name); err != nil {
+				return err
+			}
 			if err := s.checkUnused(name); err != nil {
 				return err
 			}
 			c.NewName = name
 		}
 	}
-	return s.write(ctx, id, doc, c)
+	return s.write(ctx, id, doc, members, c)
 }
 
 // isNamed reports whether a rule or an application names a group, which need not exist.
@@ -135,8 +159,8 @@ func (s groupStore) checkUnused(name string) error {
 	return err
 }
 
-// write completes c from doc, and proposes it unless it would change nothing.
-func (s groupStore) write(ctx context.Context, id string, doc Object, c *command.PutScimGroup) (err error) {
+// write completes c from doc, and proposes it unless it would change nothing. members is the result of membersAtStake.
+func (s groupStore) write(ctx context.Context, id string, doc Object, members []string, c *command.PutScimGroup) (err error) {
 	c.Tenant = s.Source.GetTenant()
 	c.Scim = &state.ScimGroup{Source: s.Source.GetName(), Id: id}
 	c.Scim.DisplayName = textOf(doc["displayName"])
@@ -150,7 +174,7 @@ func (s groupStore) write(ctx context.Context, id string, doc Object, c *command
 		}
 	}
 
-	if c.Add, c.Remove, err = s.compareMembers(c.GetName(), listOf(doc["members"])); err != nil {
+	if c.Add, c.Remove, err = s.compareMembers(members, listOf(doc["members"])); err != nil {
 		return err
 	}
 	switch changes := len(c.GetAdd()) + len(c.GetRemove()); {
@@ -159,7 +183,7 @@ func (s groupStore) write(ctx context.Context, id string, doc Object, c *command
 	case changes == 0 && !renamed && old.GetExternalId() == c.GetScim().GetExternalId():
 		return s.checkUnchanged(ctx, c)
 	}
-	return s.commit(ctx, c)
+	return s.commit(ctx, c.GetName(), c)
 }
 
 // checkUnchanged returns command.Stale if the members on disk may be newer than the group in memory.
@@ -176,12 +200,11 @@ func (s groupStore) checkUnchanged(ctx context.Context, c *command.PutScimGroup)
 
 // compareMembers returns the users who must join and leave a group. It skips members that are not the source's users,
 // so that one who was just deleted does not hold up the removals in the same request.
-func (s groupStore) compareMembers(group string, members []any) (add, remove []string, err error) {
+func (s groupStore) compareMembers(current []string, members []any) (add, remove []string, err error) {
 	wanted := map[string]bool{}
 	for _, member := range members {
 		wanted[textOf(objectOf(member)["value"])] = true
 	}
-	current, err := s.membersOf(group)
 	for _, id := range current {
 		if !wanted[id] {
 			remove = append(remove, id)
@@ -189,14 +212,18 @@ func (s groupStore) compareMembers(group string, members []any) (add, remove []s
 		delete(wanted, id)
 	}
 	for _, id := range slices.Sorted(maps.Keys(wanted)) {
-		switch _, err := s.findUser(id); {
-		case err == nil:
-			add = append(add, id)
-		case !errors.Is(err, errNotFound):
+		switch u, err := s.findUser(id); {
+		case errors.Is(err, errNotFound):
+		case err != nil:
 			return nil, nil, err
+		case u.CountOwnGroups() >= s.View.GroupLimit():
+			return nil, nil, invalidValue.Withf("the user %s (%s) is already in %d groups, which is the limit; take her out of another first",
+				u.GetScim().GetUserName(), id, s.View.GroupLimit())
+		default:
+			add = append(add, id)
 		}
 	}
-	return add, remove, err
+	return add, remove, nil
 }
 
 func (s groupStore) remove(ctx context.Context, id string) error {
@@ -207,24 +234,35 @@ func (s groupStore) remove(ctx context.Context, id string) error {
 	if err := s.checkVersion(g.GetGeneration()); err != nil {
 		return err
 	}
-	err := s.commit(ctx, &command.DeleteGroup{Tenant: g.GetTenant(), Name: g.GetName(), Expect: g.GetGeneration()})
+	if err := s.settle(ctx, g.GetName()); err != nil {
+		return err
+	}
+	err := s.commit(ctx, g.GetName(), &command.DeleteGroup{Tenant: g.GetTenant(), Name: g.GetName(), Expect: g.GetGeneration()})
 	if !errors.As(err, new(*state.InUseError)) {
 		return err
 	}
 	// A rule needs the group, but its members must lose their access.
-	return s.commit(ctx, &command.PutScimGroup{
+	return s.commit(ctx, g.GetName(), &command.PutScimGroup{
 		Tenant: g.GetTenant(), Name: g.GetName(), Expect: g.GetGeneration(), Scim: g.GetScim(), Release: true,
 	})
 }
 
-func (s groupStore) commit(ctx context.Context, c command.Command) error {
+// commit proposes a change of the named group, and waits until it has reached all members.
+func (s groupStore) commit(ctx context.Context, name string, c command.Command) error {
 	switch err := s.cfg.Propose.Commit(ctx, c); {
+	case err == nil:
+		_, err = s.AwaitGroups(ctx, name)
+		return err
 	case errors.Is(err, command.NotFound): // it may only have been renamed
 		return command.Stale
 	case errors.Is(err, command.Conflict):
 		return errGroupTaken
 	case errors.Is(err, command.NotReady):
-		return invalidValue.Withf("the tenant has no room for another group, or a member is already in %d groups; provision fewer", state.MaxScimGroups)
+		if s.View.Group(s.Source.GetTenant(), name) != nil { // a member has just reached her limit, and the next attempt names her
+			return command.Stale
+		}
+		return invalidValue.Withf("the tenant has no room for another group, or a member has just reached %d groups; provision fewer",
+			s.View.GroupLimit())
 	default:
 		return err
 	}

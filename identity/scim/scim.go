@@ -101,6 +101,8 @@ type Request struct {
 	BaseURL string // ends with /scim/v2
 	IfMatch string // the header, or ""
 	Query   Query
+
+	named map[string]bool // see namedMembers
 }
 
 // edit returns a resource's new attributes. It may modify the current ones.
@@ -108,8 +110,10 @@ type edit func(current Object) (Object, error)
 
 // store keeps the resources of one kind.
 type store interface {
-	// candidates returns the IDs of the resources that may match, in a stable order. f may be nil.
+	// candidates returns the IDs of the resources that may match, in a stable order.
 	candidates(f *condition) ([]string, error)
+	// page returns up to count IDs in that order, after the first skip, and the number of all resources.
+	page(skip, count int) (ids []string, total int, err error)
 	read(id string, withMembers bool) (Object, error)
 	create(ctx context.Context, doc Object) (id string, err error)
 	update(ctx context.Context, id string, change edit) error
@@ -125,7 +129,7 @@ func (r *Request) storeOf(k *Kind) store {
 
 // Result is a resource with the attributes that the request asks for.
 type Result struct {
-	Body              Object
+	Body              Object // nil after the PATCH of a large group
 	Location, Version string
 }
 
@@ -160,7 +164,7 @@ func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, err
 // Replace replaces the attributes of a resource (RFC 7644 §3.5.1). A user stays active or inactive if body says neither,
 // and keeps her externalId if it has none, as in the request that Okta documents.
 func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
-	return r.change(ctx, k, id, func(current Object) (Object, edit, error) {
+	err := r.change(ctx, k, id, func(current Object) (Object, edit, error) {
 		doc, err := k.parseResource(body)
 		if err != nil {
 			return doc, k.findLossOfAccess(body, doc), err
@@ -174,11 +178,25 @@ func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) 
 		}
 		return doc, k.findLossOfAccess(body, doc), nil
 	})
+	if err != nil {
+		return Result{}, err
+	}
+	return r.Get(k, id)
 }
 
 // Patch applies all operations of a PatchOp message, or none (RFC 7644 §3.5.2).
 func (r *Request) Patch(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
-	return r.change(ctx, k, id, func(current Object) (Object, edit, error) { return k.patch(ctx, id, current, body) })
+	if k == Groups {
+		r.named = r.namedMembers(body)
+	}
+	err := r.change(ctx, k, id, func(current Object) (Object, edit, error) { return k.patch(ctx, id, current, body) })
+	switch {
+	case err != nil:
+		return Result{}, err
+	case k == Groups:
+		return newGroupStore(r).answerPatch(id)
+	}
+	return r.Get(k, id)
 }
 
 // Delete deletes a resource (RFC 7644 §3.6).
@@ -188,8 +206,8 @@ func (r *Request) Delete(ctx context.Context, k *Kind, id string) error {
 
 // change updates a resource. apply is an edit that also returns the part of the request that ends access, or nil. A source sends
 // its other changes again with every attempt, so one that cannot be stored would keep that access for ever.
-func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, edit, error)) (Result, error) {
-	err := r.inTurn(ctx, id, func() error {
+func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, edit, error)) error {
+	return r.inTurn(ctx, id, func() error {
 		var lossOfAccess edit
 		var wasInactive bool
 		refusal := r.storeOf(k).update(ctx, id, func(current Object) (doc Object, err error) {
@@ -207,10 +225,6 @@ func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(cur
 		}
 		return refusal // the source must not believe that its new members have joined, or that her old password has ended
 	})
-	if err != nil {
-		return Result{}, err
-	}
-	return r.Get(k, id)
 }
 
 func deactivate(doc Object) (Object, error) {

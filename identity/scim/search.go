@@ -89,36 +89,51 @@ func (r *Request) Search(ctx context.Context, kinds ...*Kind) (Object, error) {
 	return ListResponse(found.page, r.Query.startIndex, found.total), nil
 }
 
-func (r *Request) searchKind(ctx context.Context, k *Kind, found *results) (err error) {
-	var f *condition
-	if r.Query.filter != "" {
-		if f, err = k.parseFilter(r.Query.filter); err != nil {
-			return err
-		}
+func (r *Request) searchKind(ctx context.Context, k *Kind, found *results) error {
+	resources, wanted := r.storeOf(k), k.selectionOf(r.Query)
+	if r.Query.filter == "" {
+		return r.listAll(ctx, resources, wanted, found)
+	}
+	f, err := k.parseFilter(r.Query.filter)
+	if err != nil {
+		return err
 	}
 
-	resources, wanted := r.storeOf(k), k.selectionOf(r.Query)
-	readsMembers := f != nil && f.readsMembers
 	ids, err := resources.candidates(f)
 	for _, id := range ids {
 		onPage := found.total+1 >= r.Query.startIndex && len(found.page) < r.Query.count
-		if f == nil && !onPage {
-			found.total++
-			continue
-		}
 		if ctx.Err() != nil {
 			return tooMany.With("the search takes too long; filter with eq on id, userName, externalId or emails.value")
 		}
 
-		doc, err := resources.read(id, readsMembers || onPage && wanted.hasMembers())
+		doc, err := resources.read(id, f.readsMembers || onPage && wanted.hasMembers())
 		switch {
 		case errors.Is(err, errNotFound): // deleted in the meantime
 		case err != nil:
 			return err
-		case f == nil || f.matches(doc):
+		case f.matches(doc):
 			if found.total++; onPage {
 				found.page = append(found.page, wanted.apply(doc))
 			}
+		}
+	}
+	return err
+}
+
+// listAll is searchKind without a filter. It reads only the page.
+func (r *Request) listAll(ctx context.Context, resources store, wanted selection, found *results) error {
+	ids, total, err := resources.page(max(r.Query.startIndex-1-found.total, 0), r.Query.count-len(found.page))
+	found.total += total
+	for _, id := range ids {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		switch doc, err := resources.read(id, wanted.hasMembers()); {
+		case errors.Is(err, errNotFound): // deleted in the meantime
+		case err != nil:
+			return err
+		default:
+			found.page = append(found.page, wanted.apply(doc))
 		}
 	}
 	return err

@@ -77,6 +77,10 @@ func (s userStore) candidates(f *condition) ([]string, error) {
 	return s.View.ScimUserIDs(s.Source.GetTenant(), s.Source.GetName(), term)
 }
 
+func (s userStore) page(skip, count int) ([]string, int, error) {
+	return s.View.ScimUserPage(s.Source, skip, count)
+}
+
 func (s userStore) read(id string, _ bool) (Object, error) {
 	u, err := s.findUser(id)
 	if err != nil {
@@ -91,7 +95,11 @@ func (s userStore) read(id string, _ bool) (Object, error) {
 	}
 	var groups []any
 	for _, name := range u.GetGroups() {
-		if g := s.View.Group(u.GetTenant(), name); g.GetScim().GetSource() == s.Source.GetName() {
+		g, err := s.groupNamed(name)
+		if err != nil {
+			return nil, err
+		}
+		if g.GetScim().GetSource() == s.Source.GetName() {
 			group := g.GetScim()
 			groups = append(groups, Object{"value": group.GetId(), "display": group.GetDisplayName(), "$ref": s.locationOf(Groups, group.GetId())})
 		}

@@ -84,7 +84,14 @@ func (e *Error) withCause(cause Text) *Error {
 // Cause returns the text given to Because, or "". Never send it to the caller.
 func (e *Error) Cause() string { return e.cause.whole }
 
-// Is reports whether Because has made e from target.
+// Sayingf returns a copy with a more precise description. errors.Is matches the copy against e.
+func (e *Error) Sayingf(format string, args ...any) *Error {
+	c := e.code.Withf(format, args...)
+	c.status, c.pageKey, c.general = e.status, e.pageKey, e
+	return c
+}
+
+// Is reports whether Because or Sayingf has made e from target.
 func (e *Error) Is(target error) bool { return e.general != nil && errors.Is(e.general, target) }
 
 // ShownAs returns a copy that an error page explains in the user's language. key names the text in

@@ -43,7 +43,7 @@ func ParseProof(text string) (*Proof, error) {
 	if len(text) > MaxProof {
 		return nil, fmt.Errorf("%w: it is longer than %d bytes", ErrProof, MaxProof)
 	}
-	header, payload, t, err := decodeParts(text)
+	header, payload, t, err := decodeParts(text, MaxSize)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
 	}

@@ -67,15 +67,18 @@ type Header struct {
 
 // Parse reads a compact JWS and checks its form, not its signature. Every error
 // wraps ErrMalformed.
-func Parse(token string) (*Token, error) { return parse(token, knownAlg) }
+func Parse(token string) (*Token, error) { return parse(token, MaxSize, knownAlg) }
+
+// ParseUpTo is Parse for a token that may have more than MaxSize bytes, because it comes straight from its issuer.
+func ParseUpTo(token string, maxSize int) (*Token, error) { return parse(token, maxSize, knownAlg) }
 
 // ParseAnyAlgorithm is Parse for a token that its own server will check, so that it may have an algorithm that this package lacks.
 func ParseAnyAlgorithm(token string) (*Token, error) {
-	return parse(token, func(alg string) bool { return alg != "" })
+	return parse(token, MaxSize, func(alg string) bool { return alg != "" })
 }
 
-func parse(token string, accepts func(alg string) bool) (*Token, error) {
-	header, payload, t, err := decodeParts(token)
+func parse(token string, maxSize int, accepts func(alg string) bool) (*Token, error) {
+	header, payload, t, err := decodeParts(token, maxSize)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +102,8 @@ func parse(token string, accepts func(alg string) bool) (*Token, error) {
 }
 
 // decodeParts decodes the three parts of a compact JWS. header and payload are returned as unparsed JSON.
-func decodeParts(token string) (header, payload string, t *Token, err error) {
-	dot1, dot2, err := checkText(token)
+func decodeParts(token string, maxSize int) (header, payload string, t *Token, err error) {
+	dot1, dot2, err := checkText(token, maxSize)
 	if err != nil {
 		return "", "", nil, err
 	}
@@ -125,9 +128,9 @@ var isBase64URL = func() (table [256]bool) {
 
 // checkText returns the positions of the two dots in a compact JWS. It rejects characters outside the
 // base64url alphabet.
-func checkText(token string) (dot1, dot2 int, err error) {
-	if len(token) > MaxSize {
-		return 0, 0, fmt.Errorf("%w: it is longer than %d bytes", ErrMalformed, MaxSize)
+func checkText(token string, maxSize int) (dot1, dot2 int, err error) {
+	if len(token) > maxSize {
+		return 0, 0, fmt.Errorf("%w: it is longer than %d bytes", ErrMalformed, maxSize)
 	}
 	dot1, dot2 = -1, -1
 	for i := range len(token) {

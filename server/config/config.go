@@ -153,7 +153,7 @@ func (k Keys) ManualLead() time.Duration { return min(5*k.JWKSMaxAge, k.Publicat
 type Limits struct {
 	ConnsPerIP  int           `key:"conns_per_ip" default:"1024" min:"1" max:"1000000" help:"Maximum open connections from one address."`
 	Concurrency int           `key:"concurrency" default:"16384" min:"1" max:"1000000" help:"Maximum open connections in total."`
-	Body        Bytes         `key:"body" default:"64KiB" min:"1KiB" max:"16MiB" help:"Maximum size of a request body, except for uploaded snapshots and the definitions of APIs."`
+	Body        Bytes         `key:"body" default:"64KiB" min:"1KiB" max:"16MiB" help:"Maximum size of a request body, except for snapshots, APIs, users, SCIM groups and SAML."`
 	Header      Bytes         `key:"header" default:"24KiB" min:"4KiB" max:"1MiB" help:"Maximum size of the request headers."`
 	ReadTimeout time.Duration `key:"read_timeout" default:"10s" min:"1s" max:"10m" help:"Time that a client has to send one request."`
 	IdleTimeout time.Duration `key:"idle_timeout" default:"90s" min:"1s" max:"1h" help:"How long an idle connection is kept."`

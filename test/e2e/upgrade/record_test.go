@@ -179,7 +179,7 @@ func (n *node) copyFolder(bin, target string) map[string]string {
 
 // notFilled lists the tables of records that a recording leaves empty: work that is under way, and indexes that only a long
 // history or a global key manager fills.
-var notFilled = []string{"review of api keys", "change of api", "pending change", "audit index", "reach"}
+var notFilled = []string{"review of api keys", "change of api", "change of group", "pending change", "audit index", "reach"}
 
 func checkEveryKindIsStored(t *testing.T, backup []byte) {
 	t.Helper()

@@ -1,0 +1,74 @@
+package api
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// numberedNames returns count different names of this many bytes.
+func numberedNames(count, size int) []string {
+	names := make([]string, count)
+	for i := range names {
+		names[i] = fmt.Sprintf("g%0*d", size-1, i)
+	}
+	return names
+}
+
+func TestLargeSCIMGroup(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	var ids []string
+	for _, name := range numberedNames(1002, 8) {
+		ids = append(ids, s.addUser(name))
+	}
+	add := func(id string) string { return `{"op":"add","path":"members","value":` + scimMembers(id) + `}` }
+	group := s.addGroup("sales", ids[:999]...)
+
+	assert.Len(t, s.change(200, group, add(ids[999])).JSON["members"], 1000)
+	answer := s.change(204, group, add(ids[1000]))
+	assert.Equal(t, s.Expect(200, "GET", group, nil).Header.Get("ETag"), answer.Header.Get("ETag"))
+	assert.Len(t, s.change(200, group+"?attributes=members", add(ids[1001])).JSON["members"], 1002)
+	assert.Equal(t, "sales", s.change(200, group+"?excludedAttributes=members", add(ids[1001])).Field("displayName"))
+	s.change(204, group, `{"op":"remove","path":"members[value eq \"`+ids[0]+`\"]"}`)
+	assert.ElementsMatch(t, ids[1:], s.collect(group, "members", "value"))
+
+	var listed []string
+	for start := 1; start <= len(ids); start += 300 {
+		listed = append(listed, s.collect(fmt.Sprintf("/Users?count=300&startIndex=%d", start), "Resources", "id")...)
+	}
+	assert.ElementsMatch(t, ids, listed)
+
+	s.change(204, group, `{"op":"replace","path":"displayName","value":"trade"}`)
+	for _, id := range ids[1:] {
+		require.Equal(t, []any{"trade"}, s.account(id)["groups"])
+	}
+
+	receipt := s.Expect(200, "DELETE", group+"?wait=gateways", nil).JSON["urn:keyraft:scim:Receipt"]
+	assert.Equal(t, true, receipt.(map[string]any)["complete"])
+	assert.Empty(t, s.collect(s.addGroup("trade"), "members", "value"))
+}
+
+func TestUserHasUpToMaxGroupsAtEveryDoor(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	names := numberedNames(state.MaxGroups+1, 256)
+
+	refusal := s.admin.Expect(400, "POST", "/admin/v1/users", object{"username": "bob", "groups": names}).Body
+	assert.Contains(t, refusal, "bob would have 1025, and at most 1024")
+	bob := s.admin.Expect(201, "POST", "/admin/v1/users", object{"username": "bob", "groups": names[1:]}).Field("id")
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+bob, object{"enabled": false})
+	s.admin.Expect(400, "PATCH", "/admin/v1/users/"+bob, object{"groups": names})
+
+	ann := s.addUser("ann")
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, object{"groups": names[2:]})
+	s.addGroup("last", ann)
+	refusal = s.Expect(400, "POST", "/Groups", scimGroup("one more", ann)).Body
+	assert.Contains(t, refusal, "ann ("+ann+") is already in 1024 groups")
+	s.change(200, "/Users/"+ann, scimDeactivate)
+	assert.Len(t, s.account(ann)["groups"], state.MaxGroups)
+}
