@@ -32,7 +32,7 @@ func allComparisons() []comparison {
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
 		"introspect_leader", "introspect_follower", "opaque_issue_3voters", fourWritersRow, loneRefreshRow, gatewayStartRow,
-		proxyPlanRow,
+		proxyPlanRow, "tls_kept", "tls_full",
 	}, rowNames(new(testbed).trafficSetups())...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
@@ -42,7 +42,7 @@ func allComparisons() []comparison {
 	for _, row := range []string{"write_single_p50", "write_single_p50_3voters", "write_single_p50_follower"} {
 		out = append(out, comparison{row, row, "p50_us", "µs"})
 	}
-	for _, what := range []string{"token_p50", "token_p99", "revoke_p50", "revoke_p99"} {
+	for _, what := range []string{"token_p50", "token_p99", "revoke_p50", "revoke_p99", "login_p50", "login_p99"} {
 		out = append(out, comparison{besideRS256Row + "_" + what, besideRS256Row, what + "_us", "µs"})
 	}
 	out = append(out, comparison{loneRefreshRow + "_entries", loneRefreshRow, "entries", "log entries"})

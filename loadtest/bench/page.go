@@ -20,12 +20,13 @@ import (
 //go:embed performance.md.tmpl
 var pageTemplate string
 
-// The files that `make performance` writes, relative to the repository, and the markers of its part of the README.
+// The files that `make performance` writes, relative to the repository, and the markers of its parts of the last two.
 const (
 	pageFile    = "docs/internals/performance.md"
 	plotFolder  = "docs/internals/performance/"
 	resultsFile = plotFolder + "results.json"
 	readmeFile  = "README.md"
+	sizingFile  = "docs/operate/load-test.md"
 	startMarker = "<!-- bench -->\n"
 	endMarker   = "<!-- /bench -->"
 )
@@ -35,7 +36,7 @@ const (
 // already start their node several times.
 var (
 	pageLoadRows = []string{
-		es256Row, "peer_oidc_provider_es256", rs256Row, inGoRow,
+		es256Row, rs256Row, inGoRow, "code_login", "tls_kept", "tls_resumed", "tls_full", "tls_full_rsa",
 		"opaque_issue_1voter", "introspect_linearizable", "refresh_rotate", "validate_uncached", "validate_cached",
 	}
 	pageClusterRows = []string{"propagation_p99", "write_single_p50_3voters", "opaque_issue_3voters", "failover_writes", "failover_silent"}
@@ -147,18 +148,14 @@ func readPage(path string) (*page, error) {
 	return &p, nil
 }
 
-// publishPage writes the page, its plots and the README's figures from the results at path into the repository
-// at root. The files of a smoke test go beside its results instead.
+// publishPage writes the page, its plots, the README's figures and the table for sizing from the results at path into the
+// repository at root. The files of a smoke test go beside its results instead.
 func publishPage(path, root string) error {
 	p, err := readPage(path)
 	if err != nil {
 		return err
 	}
-	readme, err := os.ReadFile(filepath.Join(root, readmeFile))
-	if err != nil {
-		return err
-	}
-	files, err := p.render(string(readme))
+	files, err := p.render(root)
 	if err != nil {
 		return err
 	}
@@ -171,6 +168,9 @@ func publishPage(path, root string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		file := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
+			return err
+		}
 		if err := os.WriteFile(file, []byte(files[name]), 0o644); err != nil {
 			return err
 		}
@@ -179,23 +179,44 @@ func publishPage(path, root string) error {
 	return nil
 }
 
-// render returns the page, its plots and the updated readme, by path. It fails if a figure was not measured.
-func (p *page) render(readme string) (map[string]string, error) {
-	before, rest, _ := strings.Cut(readme, startMarker)
-	_, after, ok := strings.Cut(rest, endMarker)
-	if !ok {
-		return nil, fmt.Errorf("%s needs the markers %q and %q around its figures", readmeFile, startMarker, endMarker)
-	}
+// render returns the files of the repository at root that show the results, by path. It fails if a figure was not measured.
+func (p *page) render(root string) (map[string]string, error) {
 	f := &pageFigures{page: p}
 	t := template.Must(template.New("page").Parse(pageTemplate))
-	var text, summary strings.Builder
-	err := errors.Join(t.Execute(&text, f), t.ExecuteTemplate(&summary, "readme", f))
+	var text strings.Builder
+	if err := t.Execute(&text, f); err != nil {
+		return nil, err
+	}
 	files := map[string]string{
 		pageFile:                    text.String(),
-		readmeFile:                  before + startMarker + summary.String() + endMarker + after,
 		plotFolder + "requests.svg": f.requestsChart().SVG(),
 		plotFolder + "acts.svg":     f.actsPlot().SVG(),
 		plotFolder + "gateways.svg": f.gatewaysPlot().SVG(),
 	}
-	return files, errors.Join(err, f.err)
+
+	for name, part := range map[string]string{readmeFile: "readme", sizingFile: "sizing"} {
+		text.Reset()
+		err := t.ExecuteTemplate(&text, part, f)
+		if err != nil {
+			return nil, err
+		}
+		if files[name], err = replaceMarkedPart(filepath.Join(root, name), text.String()); err != nil {
+			return nil, err
+		}
+	}
+	return files, f.err
+}
+
+// replaceMarkedPart returns the text of a file with another part between its markers.
+func replaceMarkedPart(path, part string) (string, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	before, rest, _ := strings.Cut(string(text), startMarker)
+	_, after, ok := strings.Cut(rest, endMarker)
+	if !ok {
+		return "", fmt.Errorf("%s needs the markers %q and %q around its figures", path, startMarker, endMarker)
+	}
+	return before + startMarker + part + endMarker + after, nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -34,6 +35,44 @@ func (f *pageFigures) PerCore(row string) string { return formatGrouped(f.perCor
 // Ratio formats the quotient of what PerCore prints for row and for peer.
 func (f *pageFigures) Ratio(row, peer string) string {
 	return fmt.Sprintf("%.1f", f.perCore(row)/f.perCore(peer))
+}
+
+// fastestPeer returns the other server that needs the least CPU time for a benchmark of Keyraft, and its own benchmark.
+func (f *pageFigures) fastestPeer(row string) (title, fastest string) {
+	forEachWorkload(options{peers: "all"}, func(p *peers.Peer, w peerWorkload) {
+		theirs := peerRow(p, w)
+		if w.row == row && f.Medians[theirs] != nil && (fastest == "" || f.perCore(theirs) > f.perCore(fastest)) {
+			title, fastest = p.Title, theirs
+		}
+	})
+	if fastest == "" {
+		f.err = fmt.Errorf("the results have no other server for %s; measure again: make performance", row)
+		return "", row
+	}
+	return title, fastest
+}
+
+// FastestPeer formats the name and the rate of the fastest other server.
+func (f *pageFigures) FastestPeer(row string) string {
+	title, fastest := f.fastestPeer(row)
+	return title + ", with " + f.PerCore(fastest)
+}
+
+// Lead formats how many times as many requests Keyraft serves as the fastest other server.
+func (f *pageFigures) Lead(row string) string {
+	_, fastest := f.fastestPeer(row)
+	return f.Ratio(row, fastest)
+}
+
+// Sizing formats two cells: the CPU time of a token, and the nodes that a million a second need. newConnections is the
+// share of the tokens that come over a new connection with the benchmark's handshake; the others come over an open one.
+func (f *pageFigures) Sizing(row string, newConnections float64) string {
+	const cores, load = 32, 0.6
+	if f.Small && f.Medians[row] == nil {
+		return "not measured | not measured"
+	}
+	cost := roundFigure(newConnections*f.median(row, "cpu_us") + (1-newConnections)*f.median("tls_kept", "cpu_us"))
+	return fmt.Sprintf("%s | %.0f", formatGrouped(cost), math.Ceil(cost/(cores*load)))
 }
 
 // PeerTable formats the comparison with the other servers as Markdown.

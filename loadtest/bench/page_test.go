@@ -26,6 +26,17 @@ func readText(t *testing.T, root, name string) string {
 	return string(text)
 }
 
+// newRepository returns a folder in which each page with marked figures has the given text.
+func newRepository(t *testing.T, text string) (root string) {
+	t.Helper()
+	root = t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Join(root, filepath.Dir(sizingFile)), 0o700))
+	for _, name := range []string{readmeFile, sizingFile} {
+		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o600))
+	}
+	return root
+}
+
 func publishedResults(t *testing.T) (p *page) {
 	t.Helper()
 	require.NoError(t, json.Unmarshal([]byte(readText(t, repository, resultsFile)), &p))
@@ -34,7 +45,7 @@ func publishedResults(t *testing.T) (p *page) {
 
 func TestPageAndReadmeShowThePublishedResults(t *testing.T) {
 	t.Parallel()
-	files, err := publishedResults(t).render(readText(t, repository, readmeFile))
+	files, err := publishedResults(t).render(repository)
 	require.NoError(t, err)
 	for name, want := range files {
 		assert.Equal(t, want, readText(t, repository, name), "%s is stale; run: go run ./loadtest/bench -from %s", name, resultsFile)
@@ -57,7 +68,7 @@ func TestPageNeedsEachRowThatItMeasures(t *testing.T) {
 		assert.True(t, slices.ContainsFunc(setups, func(m rowSetup) bool { return m.row == row }), "there is no benchmark %s", row)
 		p := publishedResults(t)
 		delete(p.Medians, row)
-		_, err := p.render(sampleReadme)
+		_, err := p.render(repository)
 		assert.ErrorContains(t, err, row)
 	}
 }
@@ -70,11 +81,25 @@ func TestRatioIsTheQuotientOfThePrintedRates(t *testing.T) {
 	assert.Equal(t, "100.0", f.Ratio("keyraft", "peer"))
 }
 
+func TestLeadIsOverTheFastestPeer(t *testing.T) {
+	t.Parallel()
+	f := pageFigures{page: &page{Medians: round{
+		es256Row: {"cpu_us": 50}, "peer_oidc_provider_es256": {"cpu_us": 400}, "peer_zitadel_es256": {"cpu_us": 125},
+	}}}
+	assert.Equal(t, "2.5", f.Lead(es256Row))
+	assert.Equal(t, "zitadel/oidc example (Go), with 8,000", f.FastestPeer(es256Row))
+}
+
+func TestSizingMixesNewAndOpenConnections(t *testing.T) {
+	t.Parallel()
+	f := pageFigures{page: &page{Medians: round{"tls_kept": {"cpu_us": 100}, "tls_full": {"cpu_us": 1100}}}}
+	assert.Equal(t, "200 | 11", f.Sizing("tls_full", 0.1))
+}
+
 func TestOnlyAFullRunIsPublished(t *testing.T) {
 	t.Parallel()
-	root, build := t.TempDir(), t.TempDir()
+	root, build := newRepository(t, sampleReadme), t.TempDir()
 	path := filepath.Join(build, "performance.json")
-	require.NoError(t, os.WriteFile(filepath.Join(root, readmeFile), []byte(sampleReadme), 0o600))
 	assert.ErrorContains(t, publishPage(path, root), "make performance")
 
 	p := publishedResults(t)
@@ -96,7 +121,7 @@ func TestOnlyAFullRunIsPublished(t *testing.T) {
 
 func TestReadmeWithoutMarkersIsRefused(t *testing.T) {
 	t.Parallel()
-	_, err := publishedResults(t).render("# Keyraft\n")
+	_, err := publishedResults(t).render(newRepository(t, "# Keyraft\n"))
 	assert.ErrorContains(t, err, endMarker)
 }
 
