@@ -135,6 +135,19 @@ func (t *largeTenant) createRole(ctx context.Context, name string) error {
 	return t.send(ctx, http.MethodPost, rolesPath, object{"name": name})
 }
 
+// restoreRole creates a deleted role again, and gives it back to its holders.
+func (t *largeTenant) restoreRole(ctx context.Context, name string) error {
+	if err := t.createRole(ctx, name); err != nil {
+		return err
+	}
+	return t.inParallel(ctx, 0, len(t.users), func(ctx context.Context, n int) error {
+		if roleOfUser(n) != name {
+			return nil
+		}
+		return t.send(ctx, http.MethodPatch, usersPath+"/"+t.users[n], object{"roles": []string{name}})
+	})
+}
+
 func (t *largeTenant) createAPI(ctx context.Context, name, scope string) error {
 	return t.send(ctx, http.MethodPost, apisPath, object{
 		"name": name, "context": "/" + name, "audience": []string{"https://" + name + ".example.com"},

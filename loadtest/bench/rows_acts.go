@@ -66,7 +66,7 @@ func stateMachineActs() []tenantAct {
 		createScopeAct("create_scope"),
 		createScopeAct("create_scope_with_role", roleName(tenantRoles-1)),
 		{"delete_role", func(ctx context.Context, t *largeTenant) (do, undo func() error, err error) {
-			undo = func() error { return t.createRole(ctx, roleName(0)) }
+			undo = func() error { return t.restoreRole(ctx, roleName(0)) }
 			return t.request(ctx, http.MethodDelete, rolesPath+"/"+roleName(0)+"?force=true", nil), undo, nil
 		}},
 		patchAndUndo("narrow_scope", firstScope, object{"roles": rolesOfScope(0)[1:]}, object{"roles": rolesOfScope(0)}),
