@@ -68,12 +68,13 @@ func (o *batches) seal(key *Key, b *batch) {
 	}
 }
 
-// signInBatch waits for a place in the tenant's share, and then for the reply. ctx limits only the first wait, since
-// the others in a batch depend on its first caller.
+// signInBatch waits for a place in the tenant's share, and then for the reply. It goes on when ctx ends: the wait is
+// short and bounded, a request's deadline costs a timer, and the others in a batch depend on its first caller.
 func (h *Helper) signInBatch(ctx context.Context, key *Key, digest []byte) ([]byte, error) {
 	if err := h.state.Load().err; err != nil {
 		return nil, err
 	}
+	ctx = context.WithoutCancel(ctx)
 	leave, err := h.batches.places.AcquireSlotFor(ctx, key.Tenant, fairshare.CallerOf(ctx), 1)
 	if err != nil {
 		return nil, ErrBusy
@@ -81,7 +82,7 @@ func (h *Helper) signInBatch(ctx context.Context, key *Key, digest []byte) ([]by
 
 	b, index := h.batches.join(key, digest, leave)
 	if index == 0 {
-		b.signatures, b.err = h.sendBatch(context.WithoutCancel(ctx), key, b)
+		b.signatures, b.err = h.sendBatch(ctx, key, b)
 		h.batches.seal(key, b)           // if it has failed before it was sent
 		for _, leave := range b.leaves { // all at once, so that their successors form one batch too
 			leave()

@@ -46,7 +46,7 @@ func startProcess(ctx context.Context, setup wire.Setup, opts Options) (*process
 	p.cmd.Stderr = p.cmd.Stdout
 	p.cmd.WaitDelay = killAfter
 
-	control, err := p.launch(setup.Sessions)
+	control, err := p.launch(setup)
 	if err != nil {
 		closeFiles(p.pipes)
 		return nil, fmt.Errorf("start keyraft-signer (see the setting keys.signer_program): %w", err)
@@ -77,14 +77,14 @@ func startProcess(ctx context.Context, setup wire.Setup, opts Options) (*process
 
 // launch creates the pipes in the order that package wire describes, and starts the program. It returns the
 // pipes for the setup.
-func (p *process) launch(sessions int) (control *session, err error) {
+func (p *process) launch(setup wire.Setup) (control *session, err error) {
 	if _, err := os.Stat(p.cmd.Path); err != nil { // so that a node without the program does not fork
 		return nil, err
 	}
 
 	var childFiles []*os.File
 	defer func() { closeFiles(childFiles) }()
-	for range 1 + sessions {
+	for range 1 + setup.Sessions {
 		theirIn, requests, err := os.Pipe()
 		if err != nil {
 			return nil, err
@@ -109,6 +109,9 @@ func (p *process) launch(sessions int) (control *session, err error) {
 
 	p.cmd.Stdin = childFiles[0]
 	p.cmd.ExtraFiles = childFiles[1:]
+	if setup.Kind == wire.OpenSSL { // a device's module may have timers of its own
+		return control, startWithSlack(p.cmd)
+	}
 	return control, p.cmd.Start()
 }
 
