@@ -67,7 +67,7 @@ func TestIdempotencyKeyCreatesOneUser(t *testing.T) {
 func TestProfileRules(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	many := make([]string, 257)
+	many := make([]string, state.MaxGroups+1)
 	for i := range many {
 		many[i] = "x"
 	}

@@ -174,7 +174,7 @@ func TestInvalidMetadataIsRefused(t *testing.T) {
 		"a fragment":                {`{"redirect_uris":["https://app.example/cb#x"]}`, "invalid_redirect_uri"},
 		"relative":                  {`{"redirect_uris":["/cb"]}`, "invalid_redirect_uri"},
 		"a look-alike":              {`{"redirect_uris":["https://\u0430pp.example/cb"]}`, "invalid_redirect_uri"},
-		"a thousand": {`{"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 999) + `y"]}`,
+		"too many": {`{"redirect_uris":["https://a.example/` + strings.Repeat(`x","https://a.example/`, 1000) + `y"]}`,
 			"invalid_redirect_uri"},
 		"a private key":               {`{` + cb + `,"token_endpoint_auth_method":"private_key_jwt","jwks":{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo","d":"nWGxne_9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A"}]}}`, "invalid_client_metadata"},
 		"code without its grant":      {`{` + cb + `,"grant_types":["refresh_token"],"response_types":["code"]}`, "invalid_client_metadata"},
