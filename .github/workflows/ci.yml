@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm # the suites install Debian's packages
+      image: golang:1.27-bookworm # the suites install Debian's packages
       options: --privileged --init --shm-size 2g # one test mounts a small disk, and the simulation works in /dev/shm
     steps:
       - uses: actions/checkout@v5
@@ -27,6 +27,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run

@@ -3,14 +3,13 @@ package modelusage
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"mime"
 	"mime/multipart"
 	"regexp"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/keyraft/keyraft/internal/plans"
 )

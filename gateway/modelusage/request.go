@@ -5,12 +5,11 @@ package modelusage
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Request holds what a Meter must know of a call. The zero value stands for a call to Other.

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
@@ -81,10 +81,11 @@ const interactionIDHeader = "X-Fapi-Interaction-Id"
 
 // interactionID returns the request's interaction ID if it is a UUID, and otherwise a new UUID.
 func interactionID(c *fasthttp.RequestCtx) string {
-	if sent := string(c.Request.Header.Peek(interactionIDHeader)); uuid.Validate(sent) == nil && len(sent) == 36 {
+	sent := string(c.Request.Header.Peek(interactionIDHeader))
+	if _, err := uuid.Parse(sent); err == nil && len(sent) == 36 {
 		return sent
 	}
-	return uuid.NewString()
+	return uuid.NewV4().String()
 }
 
 // errToken is the error for every invalid token. It does not reveal the reason, or whether the user

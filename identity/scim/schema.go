@@ -3,6 +3,7 @@ package scim
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/v2"
 	"maps"
 	"math"
 	"slices"
@@ -11,7 +12,6 @@ import (
 	"unicode"
 
 	"github.com/elimity-com/scim/schema"
-	"github.com/go-json-experiment/json"
 )
 
 const (

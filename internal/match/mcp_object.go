@@ -2,11 +2,10 @@ package match
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
 	"unicode"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // mcpMembers lists the members that can select a rule, at any level of a JSON-RPC message.

@@ -5,13 +5,12 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/mldsa"
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math/big"
-
-	"filippo.io/mldsa"
 )
 
 // jwk holds the JWK fields that this package uses (RFC 7517 §4, RFC 7518 §6, RFC 8037 §2, RFC 9964).

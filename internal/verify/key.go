@@ -5,13 +5,12 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/mldsa"
 	"crypto/rsa"
 	"errors"
 	"fmt"
 	"slices"
 	"unicode/utf8"
-
-	"filippo.io/mldsa"
 )
 
 // Algorithms that tokens may be signed with (RFC 7518 §3.1, RFC 8037, RFC 9864, RFC 9964).

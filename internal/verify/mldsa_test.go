@@ -1,12 +1,12 @@
 package verify_test
 
 import (
+	"crypto/mldsa"
+	"crypto/x509"
 	"encoding/json"
 	"strings"
 	"testing"
 
-	"filippo.io/mldsa"
-	"filippo.io/mldsa/x509"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 

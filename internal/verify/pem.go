@@ -3,15 +3,13 @@ package verify
 import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/mldsa"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"strings"
-
-	"filippo.io/mldsa"
-	mldsax509 "filippo.io/mldsa/x509"
 )
 
 // Errors returned by ParsePEM.
@@ -53,9 +51,9 @@ type DERKey struct {
 func KeyOf(der []byte) (DERKey, error) {
 	c, err := x509.ParseCertificate(der)
 	if err == nil {
-		der = c.RawSubjectPublicKeyInfo // crypto/x509 leaves an ML-DSA key unread
+		der = c.RawSubjectPublicKeyInfo
 	}
-	public, err := mldsax509.ParsePKIXPublicKey(der)
+	public, err := x509.ParsePKIXPublicKey(der)
 	if err != nil {
 		return DERKey{}, fmt.Errorf("%w: neither a certificate nor a public key (PKIX) of a known type", ErrKey)
 	}

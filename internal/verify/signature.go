@@ -5,13 +5,12 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/mldsa"
 	"crypto/rsa"
 	"crypto/sha256"
 	"crypto/sha512"
 	"fmt"
 	"math/big"
-
-	"filippo.io/mldsa"
 )
 
 // Orders of the curves (FIPS 186-5), big-endian: r and s lie in [1, n−1].

@@ -4,12 +4,11 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/mldsa"
 	"crypto/rsa"
 	"crypto/sha256"
 	"fmt"
 	"math/big"
-
-	"filippo.io/mldsa"
 )
 
 // Thumbprint returns the SHA-256 JWK thumbprint of a public key in base64url (RFC 7638 §3, RFC 8037 App.

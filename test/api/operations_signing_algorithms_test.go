@@ -1,6 +1,7 @@
 package api
 
 import (
+	"crypto/mldsa"
 	"crypto/rand"
 	"crypto/sha3"
 	"encoding/base64"
@@ -11,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/mldsa"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 

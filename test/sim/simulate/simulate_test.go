@@ -42,7 +42,7 @@ func TestRuntimeEditsApply(t *testing.T) {
 	require.NoError(t, err)
 	o := overlay{}
 	err = o.seedRuntime()
-	if err != nil && !strings.HasPrefix(version, "go1.26") {
+	if err != nil && !strings.HasPrefix(version, "go1.27") {
 		testsuite.Missing(t, "`make simulate` needs new edits for %s: %v", version, err)
 	}
 	require.NoError(t, err)

@@ -2,13 +2,12 @@ package apply
 
 import (
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	jsonv2 "github.com/go-json-experiment/json"
 )
 
 // schema is the part of an OpenAPI 3.0 Schema Object that this package uses.

@@ -1,6 +1,6 @@
 module github.com/keyraft/keyraft/test/e2e/testdata/collector
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/klauspost/compress v1.20.3

@@ -1,6 +1,6 @@
 module github.com/keyraft/keyraft/test/interop/clients/gorp
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coreos/go-oidc/v3 v3.21.0
