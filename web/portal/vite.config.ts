@@ -33,7 +33,7 @@ export default defineConfig({
       output: { entryFileNames: 'assets/[name].js', chunkFileNames: 'assets/[name].js', assetFileNames: 'assets/[name][extname]' },
     },
     license: { fileName: 'licenses.md' },
-    chunkSizeWarningLimit: 700,
+    chunkSizeWarningLimit: 800,
   },
   // npm run dev, beside a node: the pages come from the sources, all else from the node.
   server: {
