@@ -224,10 +224,9 @@ func start(t *testing.T, flags ...string) server {
 	bin := testsuite.Keyraft(t)
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
-	p, err := proc.Start(proc.Spec{
-		Bin: bin, Args: append([]string{"server", "--dev", "--data-dir", data, "--api-addr", "127.0.0.1:0"}, flags...),
-		Log: filepath.Join(dir, "server.log"),
-	})
+	// On a busy machine, hashing the passwords of several new users takes longer than the default write timeout.
+	args := []string{"server", "--dev", "--data-dir", data, "--api-addr", "127.0.0.1:0", "--write-timeout", "30s"}
+	p, err := proc.Start(proc.Spec{Bin: bin, Args: append(args, flags...), Log: filepath.Join(dir, "server.log")})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		p.Kill()

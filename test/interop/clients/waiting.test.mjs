@@ -27,9 +27,10 @@ for (const lib of libraries) {
     }
 
     test('a device that is denied', async () => {
+      const user = await newUser()
       const at = await lib.discover(await made({ grant_types: [device], token_endpoint_auth_method: 'none' }))
       const asked = await lib.device(at, { scope: 'openid' })
-      await Promise.all([assert.rejects(patient(asked), refused('access_denied')), signIn(asked.verification_uri_complete, await newUser(), { decision: 'deny' })])
+      await Promise.all([assert.rejects(patient(asked), refused('access_denied')), signIn(asked.verification_uri_complete, user, { decision: 'deny' })])
     })
 
     for (const [name, keyed] of [['a secret', false], ['a key', true]]) {
