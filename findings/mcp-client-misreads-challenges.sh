@@ -6,7 +6,7 @@
 # Seen:     no scope if another scheme comes before Bearer. "write" if "scope=write" is part of an earlier
 #           parameter's value or name.
 #
-# Needs Node 20 and npm. Exits 1 if the behaviour has changed.
+# Needs Node.js 26 and npm. Exits 1 if the behaviour has changed.
 set -eu
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

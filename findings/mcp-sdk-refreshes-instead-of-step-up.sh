@@ -6,7 +6,7 @@
 # Seen:     the client does so only without a refresh token. With one, it refreshes without naming a scope, and
 #           fails with "Server returned 403 after trying upscoping". The user is never asked.
 #
-# Needs Node 20 and npm. Exits 1 if the behaviour has changed.
+# Needs Node.js 26 and npm. Exits 1 if the behaviour has changed.
 set -eu
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT

@@ -18,13 +18,16 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.27-bookworm # the suites install Debian's packages
+      image: python:3.15-bookworm # the suites install Debian's packages, and setup-python has no builds for Debian
       options: --privileged --init --shm-size 2g # one test mounts a small disk, and the simulation works in /dev/shm
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the upgrade tests look for the tags of releases
           persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
       - uses: actions/setup-node@v6
         with:
           node-version: 26

@@ -19,7 +19,7 @@ const keycloakVersion = "26.7.3"
 
 // mavenCopy is the Maven plugin goal that downloads a distribution. Its version is pinned for
 // reproducibility.
-const mavenCopy = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy"
+const mavenCopy = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
 
 // NewKeycloak returns the Peer for Keycloak's Maven distribution, which issues only JWTs. Benchmarks use
 // keycloak/realm.json, and connector tests use keycloak/keyraft-realm.json.
