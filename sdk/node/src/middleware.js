@@ -3,7 +3,7 @@
 import { STATUS_CODES } from 'node:http'
 import { TokenRefusedError } from './follower.js'
 
-const ALGORITHMS = ['ES256', 'EdDSA', 'PS256', 'RS256', 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87'] // ML-DSA needs Node 24
+const ALGORITHMS = ['ES256', 'EdDSA', 'PS256', 'RS256', 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87']
 const CLOCK_TOLERANCE_SECONDS = 5
 
 /**

@@ -27,15 +27,15 @@ type ecosystem struct {
 var (
 	npm = &ecosystem{
 		name: "node",
-		frameworks: `npm init -y && npm install --save-exact --ignore-scripts --no-audit express@5.3.0 jose@6.3.1 ws@8.23.4 \
-			@modelcontextprotocol/server@2.6.0 @modelcontextprotocol/node@2.1.2 \
-			typescript@7.1.2 @types/node@20.19.43 @types/express@5.0.6 @types/ws@8.18.2`,
+		frameworks: `npm init -y && npm install --save-exact --ignore-scripts --no-audit express@5.3.0 jose@6.3.3 ws@8.23.4 \
+			@modelcontextprotocol/server@2.6.0 @modelcontextprotocol/node@2.1.3 \
+			typescript@7.1.2 @types/node@26.6.13 @types/express@5.0.6 @types/ws@8.18.2`,
 		library: `npm install --no-audit "$SDK"`,
 	}
 	pip = &ecosystem{
 		name: "python",
-		frameworks: `python3 -m venv . && bin/pip install --no-compile 'PyJWT[crypto]==2.15.1' fastapi==0.169.1 fastmcp==4.2.11 \
-			uvicorn==0.58.0 websockets==17.4 gunicorn==27.0.1 gevent==26.9.0 mypy==2.5.0 pytest==9.2.0`,
+		frameworks: `python3 -m venv . && bin/pip install --no-compile PyJWT==2.16.0 cryptography==51.0.1 fastapi==0.171.0 fastmcp==4.2.12 \
+			uvicorn==0.59.1 websockets==17.4 gunicorn==27.0.1 gevent==26.9.0 mypy==2.5.0 pytest==9.2.0`,
 		library: `bin/pip install "$SDK"`,
 	}
 )

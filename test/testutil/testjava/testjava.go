@@ -24,7 +24,7 @@ const (
 
 const (
 	// CopyJars is the Maven goal that puts a project's libraries into the folder lib.
-	CopyJars = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies -DoutputDirectory=lib"
+	CopyJars = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DoutputDirectory=lib"
 	// QuickJVM makes a JVM that lives for a minute need less CPU.
 	QuickJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 )

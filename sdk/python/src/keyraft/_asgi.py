@@ -11,7 +11,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ._follower import Follower, Token, TokenRefusedError, log
 
-_current: ContextVar["_Exchange"] = ContextVar("keyraft")
+_current: ContextVar[_Exchange] = ContextVar("keyraft")
 
 
 class FollowerMiddleware:

@@ -143,7 +143,7 @@ class Follower:
         if feed and not feed.state.closed:
             feed.sign_off()
 
-    def _get_feed(self) -> "_Feed":
+    def _get_feed(self) -> _Feed:
         feed = self._feeds.get(os.getpid())
         if feed is None:
             new = self._new_feed()

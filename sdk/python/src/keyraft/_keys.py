@@ -1,17 +1,21 @@
-"""Reads the feed's public keys, and teaches PyJWT ML-DSA (RFC 9964) where the package cryptography has it."""
+"""Reads the feed's public keys, and teaches PyJWT ML-DSA (RFC 9964)."""
 
-import importlib
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple, NoReturn
 
 import jwt
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PublicKey, MLDSA65PublicKey, MLDSA87PublicKey
 from jwt.algorithms import Algorithm
 from jwt.utils import base64url_decode
 
 _CLASSIC = ("ES256", "EdDSA", "PS256", "RS256")
-_MLDSA = {f"ML-DSA-{size}": f"MLDSA{size}PublicKey" for size in (44, 65, 87)}
+_MLDSA = {
+    "ML-DSA-44": MLDSA44PublicKey.from_public_bytes,
+    "ML-DSA-65": MLDSA65PublicKey.from_public_bytes,
+    "ML-DSA-87": MLDSA87PublicKey.from_public_bytes,
+}
 
 
 class Key(NamedTuple):
@@ -45,9 +49,8 @@ def read_key(jwk: Mapping[str, Any]) -> Key | None:
     if alg not in _MLDSA:
         return None
     try:
-        mldsa = importlib.import_module("cryptography.hazmat.primitives.asymmetric.mldsa")
-        public = getattr(mldsa, _MLDSA[alg]).from_public_bytes(base64url_decode(jwk["pub"]))
-    except (ImportError, AttributeError, UnsupportedAlgorithm):
+        public = _MLDSA[alg](base64url_decode(jwk["pub"]))
+    except UnsupportedAlgorithm:  # cryptography was built with an OpenSSL that lacks it
         return None
     with suppress(ValueError):  # PyJWT knows it already
         jwt.register_algorithm(alg, _MLDSAVerifier())

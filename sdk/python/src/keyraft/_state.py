@@ -34,7 +34,7 @@ class Issuer(NamedTuple):
     keys: dict[str, Key]
 
     @classmethod
-    def parse(cls, issuer: Mapping[str, Any]) -> "Issuer":
+    def parse(cls, issuer: Mapping[str, Any]) -> Issuer:
         jwks = issuer.get("jwks", {}).get("keys", ())
         return cls(issuer["tenant"], list(issuer["keys"]), {jwk["kid"]: key for jwk in jwks if (key := read_key(jwk))})
 

@@ -34,7 +34,7 @@ public final class Follower implements AutoCloseable {
 
     private final Revocations revocations = new Revocations();
     private final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
-    private final Thread thread = new Thread(this::follow, "keyraft-follower");
+    private final Thread thread = Thread.ofPlatform().name("keyraft-follower").daemon().unstarted(this::follow);
     private final CountDownLatch firstOutcome = new CountDownLatch(1);
     private final List<String> nodes;
     private final Path credentialFile;
@@ -66,7 +66,6 @@ public final class Follower implements AutoCloseable {
      */
     public static Follower start(Options options) {
         var follower = new Follower(options);
-        follower.thread.setDaemon(true);
         follower.thread.start();
         try {
             follower.firstOutcome.await(options.bound().toMillis(), MILLISECONDS);
@@ -110,6 +109,8 @@ public final class Follower implements AutoCloseable {
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
+        } finally {
+            http.shutdownNow();
         }
     }
 

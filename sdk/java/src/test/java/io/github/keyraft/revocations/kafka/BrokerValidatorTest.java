@@ -28,8 +28,8 @@ import org.apache.kafka.common.security.oauthbearer.JwtValidator;
 import org.apache.kafka.common.security.oauthbearer.JwtValidatorException;
 import org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule;
 import org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler;
-import org.apache.kafka.common.utils.LogContext;
 import org.apache.kafka.common.utils.Time;
+import org.apache.kafka.common.utils.internals.LogContext;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -52,8 +52,8 @@ class BrokerValidatorTest {
     static Map<String, Object> buildConfigs(ScriptedNode node, JWK key, Path folder) throws Exception {
         String keys = "file:" + Files.writeString(folder.resolve("keys.json"), new JWKSet(key).toString());
         System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", keys);
-        var configs = new ConfigDef().withClientSaslSupport()
-                .parse(Map.of("sasl.oauthbearer.jwks.endpoint.url", keys, "sasl.oauthbearer.expected.audience", "orders"));
+        var configs = new ConfigDef().withClientSaslSupport().parse(Map.of("sasl.oauthbearer.jwks.endpoint.url", keys,
+                "sasl.oauthbearer.expected.issuer", Tokens.ISSUER, "sasl.oauthbearer.expected.audience", "orders"));
         configs.putAll(Map.of("keyraft.nodes", node.url(), "keyraft.credential.file", node.credentialFile.toString()));
         return configs;
     }
