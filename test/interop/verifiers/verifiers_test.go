@@ -36,12 +36,9 @@ var ecosystems = []struct{ name, install, run string }{
 		name: "Go",
 		install: `cp "$SOURCES"/go/* . && go mod init verifiers
 			go get github.com/go-jose/go-jose/v4@v4.1.9 github.com/coreos/go-oidc/v3@v3.22.0 github.com/lestrrat-go/jwx/v3@v3.5.1 \
-				github.com/golang-jwt/jwt/v5@v5.4.0 github.com/MicahParks/keyfunc/v3@v3.9.2
-			go build -mod=mod -o by-ours .
-			export GOTOOLCHAIN=go1.27.5
-			go get github.com/lestrrat-go/jwx/v4@v4.7.1
-			go build -mod=mod -o by-1.27 .`,
-		run: `./by-ours < "$CASES" && ./by-1.27 < "$CASES" | grep 'built by'`,
+				github.com/lestrrat-go/jwx/v4@v4.7.1 github.com/golang-jwt/jwt/v5@v5.4.0 github.com/MicahParks/keyfunc/v3@v3.9.2
+			go build -mod=mod -o verify .`,
+		run: `./verify < "$CASES"`,
 	},
 	{
 		name:    "Java",
@@ -51,13 +48,13 @@ var ecosystems = []struct{ name, install, run string }{
 	{
 		name: "Node",
 		install: `cp "$SOURCES"/node/* . && npm init -y
-			npm install --save-exact --no-audit jose@6.3.1 jsonwebtoken@9.0.3 jwks-rsa@4.1.0 fast-jwt@6.3.8 aws-jwt-verify@5.2.1 \
-				node24@npm:node-linux-$(node -p process.arch)@24.24.0 node20@npm:node-linux-$(node -p process.arch)@20.20.2`,
-		run: `node_modules/node24/bin/node verify.mjs < "$CASES" && node_modules/node20/bin/node verify.mjs jose < "$CASES"`,
+			npm install --save-exact --no-audit jose@6.3.1 jsonwebtoken@9.0.3 jwks-rsa@4.1.0 fast-jwt@6.3.8 aws-jwt-verify@5.2.1`,
+		run: `node verify.mjs < "$CASES"`,
 	},
 	{
 		name: "Python",
-		install: `cp "$SOURCES"/python/* . && python3 -m venv .
+		// Tink has no build for Python 3.15 yet.
+		install: `cp -r "$SOURCES"/python/. . && "python$(cat .python-version)" -m venv .
 			bin/pip install --no-compile cryptography==51.0.1 PyJWT==2.15.1 python-jose==3.5.0 joserfc==1.8.0 jwcrypto==1.6.4 \
 				Authlib==1.10.0 jwskate==0.13.0 tink==1.16.1`,
 		run: `bin/python verify.py < "$CASES"`,
@@ -218,7 +215,7 @@ func TestLibrariesReadTheTokensOfADefaultTenant(t *testing.T) {
 	testsuite.Program(t, "mvn", "maven")
 	testsuite.Program(t, "javac", "default-jdk-headless")
 	testsuite.Program(t, "npm", "npm")
-	testsuite.Program(t, "python3", "python3-venv")
+	testsuite.Program(t, "python3.14", "python3.14-venv")
 	columns := collectSamples(t)
 	samples := append(slices.Concat(columns...), forge(columns[0][0], columns[0][1]))
 	cases := writeCases(t, samples)

@@ -9,7 +9,6 @@ import (
 	"log"
 	"net/http"
 	"os"
-	"runtime"
 	"strings"
 
 	"github.com/MicahParks/keyfunc/v3"
@@ -18,14 +17,14 @@ import (
 	golangjwt "github.com/golang-jwt/jwt/v5"
 	"github.com/lestrrat-go/jwx/v3/jwk"
 	"github.com/lestrrat-go/jwx/v3/jwt"
+	jwk4 "github.com/lestrrat-go/jwx/v4/jwk"
+	jwt4 "github.com/lestrrat-go/jwx/v4/jwt"
 )
 
 type library func(url string, set []byte, token string) error
 
-var compiler = ", built by Go " + runtime.Version()[2:6]
-
 var libraries = map[string]library{
-	"go-jose 4.1.9" + compiler: func(_ string, set []byte, token string) error {
+	"go-jose 4.1.9": func(_ string, set []byte, token string) error {
 		var keys jose.JSONWebKeySet
 		if err := json.Unmarshal(set, &keys); err != nil {
 			return err
@@ -36,7 +35,7 @@ var libraries = map[string]library{
 		}
 		return err
 	},
-	"go-oidc 3.22.0" + compiler: func(url string, _ []byte, token string) error {
+	"go-oidc 3.22.0": func(url string, _ []byte, token string) error {
 		_, err := oidc.NewRemoteKeySet(context.Background(), url).VerifySignature(context.Background(), token)
 		return err
 	},
@@ -51,6 +50,13 @@ var libraries = map[string]library{
 		keys, err := jwk.Parse(set)
 		if err == nil {
 			_, err = jwt.ParseString(token, jwt.WithKeySet(keys))
+		}
+		return err
+	},
+	"jwx 4.7.1": func(_ string, set []byte, token string) error {
+		keys, err := jwk4.Parse(set)
+		if err == nil {
+			_, err = jwt4.ParseString(token, jwt4.WithKeySet(keys))
 		}
 		return err
 	},

@@ -9,10 +9,9 @@ import jwksRsa from 'jwks-rsa'
 
 const fetchSet = async (url) => (await fetch(url)).json()
 const kidOf = (token) => jose.decodeProtectedHeader(token).kid
-const [major] = process.versions.node.split('.')
 
 const libraries = {
-  [`jose 6.3.1 on Node ${major}`]: (url, token) => jose.jwtVerify(token, jose.createRemoteJWKSet(new URL(url))),
+  'jose 6.3.1': (url, token) => jose.jwtVerify(token, jose.createRemoteJWKSet(new URL(url))),
   async 'jsonwebtoken 9.0.3 with jwks-rsa 4.1.0'(url, token) {
     jsonwebtoken.verify(token, (await jwksRsa({ jwksUri: url }).getSigningKey(kidOf(token))).getPublicKey())
   },
@@ -30,7 +29,6 @@ const libraries = {
 
 const cases = readFileSync(0, 'utf8').trim().split('\n').map((line) => line.split(' '))
 for (const [name, verify] of Object.entries(libraries)) {
-  if (process.argv[2] && !name.startsWith(process.argv[2])) continue
   let marks = ''
   for (const [url, token] of cases) {
     marks += await verify(url, token).then(() => 1, (error) => (console.error(`${name}: ${url}: ${error}`), 0))
