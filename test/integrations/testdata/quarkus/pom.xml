@@ -4,7 +4,7 @@
   <artifactId>quarkus</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <dependencyManagement>
@@ -18,7 +18,7 @@
   </dependencies>
   <build>
     <plugins>
-      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version></plugin>
+      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.16.0</version></plugin>
       <plugin>
         <groupId>io.quarkus</groupId><artifactId>quarkus-maven-plugin</artifactId><version>${program.version}</version>
         <executions><execution><goals><goal>build</goal></goals></execution></executions>
