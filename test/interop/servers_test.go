@@ -50,7 +50,10 @@ var (
 		},
 	}
 	canaille = realServer{
-		name: "Canaille 0.3.6", install: pip + "canaille[front,oidc,sqlite]==0.3.6 Authlib==1.10.0", hasMachine: true, prepare: addLogin,
+		name: "Canaille 0.3.6", hasMachine: true, prepare: addLogin,
+		// Its zxcvbn-rs-py has no build for Python 3.15 yet.
+		install: `cp "$FILES"/.python-version . && "python$(cat .python-version)" -m venv env
+			env/bin/pip install -q --no-compile 'canaille[front,oidc,sqlite]==0.3.6' Authlib==1.10.0`,
 		command: `env AUTHLIB_INSECURE_TRANSPORT=1 "$ROOT/env/bin/python" "$FILES/canaille_server.py"`,
 	}
 )
