@@ -72,9 +72,9 @@ func (j *KeyJob) placeKey(tenant, alg, chosen string, newest *state.SigningKey) 
 	if chosen != "" {
 		return "", errSignerUnusable(chosen)
 	}
-	// As with a signer that is down, the keys of other tenants and algorithms go on.
-	return "", oauth.TemporarilyUnavailable.Withf("the default signer %s is not for this tenant, or lacks %s; change its entry in "+
-		"keys.signers, or rotate this algorithm with another signer, such as builtin", j.cfg.DefaultSigner, alg)
+	// As with a signer that is down, the keys of other tenants and algorithms go on. This tenant must not learn the signer's name.
+	return "", oauth.TemporarilyUnavailable.Withf("the default signer is not for this tenant, or lacks %s; change its entry in "+
+		"keys.signers, or rotate this algorithm with another signer, such as builtin", alg)
 }
 
 // generateAt generates a signing key in the device of the signer `at`, or in the node if that is "".

@@ -306,7 +306,13 @@ func TestTenantReachesOnlyItsSigners(t *testing.T) {
 	assert.NotContains(t, env, "KEYRAFT_")
 	c.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	admin := c.forTenant("acme").As("Bearer " + c.Await(201, "POST", "/admin/v1/tenants/acme/admin-tokens", `{"name":"a"}`).Field("token"))
-	admin.expectSigned(admin.newSigningClient("ES256"), "ES256")
+	client := admin.newSigningClient("ES256")
+	refusal := admin.As(client).Expect(503, "POST", "/oauth2/token", "grant_type=client_credentials").Body
+	assert.Contains(t, refusal, "the default signer is not for this tenant")
+	assert.NotContains(t, refusal, "hsm")
+
+	admin.rotateKey(200, "ES256", "builtin", false)
+	admin.expectSigned(client, "ES256")
 	assert.Equal(t, "builtin", admin.findKey("ES256", "active").Signer)
 	list := admin.Expect(200, "GET", "/admin/v1/signers", nil).Body
 	assert.NotContains(t, list, "hsm")
