@@ -127,6 +127,9 @@ func (s *opensslSession) answer(req *wire.Request) (wire.Reply, error) {
 
 	signatures := make([][]byte, len(req.Digests))
 	for i, digest := range req.Digests {
+		if i > 0 {
+			yieldCore()
+		}
 		if signatures[i], err = s.signDigest(k, digest); err != nil {
 			return wire.Reply{}, err
 		}
