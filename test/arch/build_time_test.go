@@ -111,5 +111,6 @@ func (s genericSearch) visitNamed(typ *types.Named, way string) {
 	}
 }
 
-// maxGenericMethods is the size up to which a generic type costs too little to be worth hiding.
-const maxGenericMethods = 5
+// maxGenericMethods is the size up to which a generic type costs too little to be worth hiding. gRPC has a list of this
+// size, which every generated client reaches.
+const maxGenericMethods = 6
