@@ -54,6 +54,9 @@ func decodeJSON(body []byte, into any, maxMembers int) error {
 		return nil
 	case errors.As(err, &kind):
 		field := jsonFieldPath(reflect.TypeOf(into), kind.Field)
+		if field == "" { // a custom UnmarshalJSON does not know where it is
+			field = findRefused(body, "", reflect.TypeOf(into))
+		}
 		jsonType, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
 		return badJSON(field, "the value has the type %s; %s", jsonType, describeExpectedType(kind.Type))
 	default: // from a custom UnmarshalJSON, whose message may quote the value
@@ -232,17 +235,17 @@ func (c *jsonChecker) checkNumber(path []byte, text string) error {
 	return nil
 }
 
-// jsonFieldPath removes the names of embedded Go structs from the dotted field path in an encoding/json
-// error about a value of type t. Such a name starts with a capital letter, or is that of a struct that t embeds.
+// jsonFieldPath removes the indexes and map keys from the dotted path in an encoding/json error about a value of type t.
 func jsonFieldPath(t reflect.Type, path string) string {
-	var fields []reflect.StructField
-	if t = derefType(t); t != nil && t.Kind() == reflect.Struct {
-		fields = reflect.VisibleFields(t)
+	var names []string
+	for name := range strings.SplitSeq(path, ".") {
+		if field := fieldsOf(t)[name]; field != nil {
+			names = append(names, name)
+			t = field
+		} else {
+			t = elementOf(t, reflect.Slice, reflect.Array, reflect.Map)
+		}
 	}
-	names := slices.DeleteFunc(strings.Split(path, "."), func(name string) bool {
-		exported := name != "" && name[0] >= 'A' && name[0] <= 'Z'
-		return exported || slices.ContainsFunc(fields, func(f reflect.StructField) bool { return f.Anonymous && f.Name == name })
-	})
 	return strings.Join(names, ".")
 }
 
