@@ -2,6 +2,7 @@ package saml_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,4 +61,15 @@ func BenchmarkCostliestDocuments(b *testing.B) {
 			_, _ = saml.Read(response, nil)
 		}
 	})
+}
+
+func BenchmarkResponseWith150Groups(b *testing.B) {
+	g := testGrant()
+	g.Attributes = append(g.Attributes, saml.Attribute{Name: "groups", Values: slices.Repeat([]string{strings.Repeat("g", 36)}, 150)})
+	response, err := trustedSigner().SignResponse(g, nil)
+	require.NoError(b, err)
+	for b.Loop() {
+		_, err := verifyMessage(response, expect())
+		require.NoError(b, err)
+	}
 }

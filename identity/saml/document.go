@@ -43,9 +43,6 @@ var (
 // byteOrderMark may begin an XML document and is not part of its content (XML 1.0 §4.3.3).
 const byteOrderMark = "\ufeff"
 
-// namePattern restricts element names and attribute names to a form that all parsers agree on.
-var namePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
-
 // idPattern allows more first characters than the schema does, because Nimbus' IDs are random base64url.
 var idPattern = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
 
@@ -76,16 +73,7 @@ func parse(data []byte, k parseLimits) (*etree.Element, error) {
 	if !utf8.ValidString(text) {
 		return nil, errors.New("it is not UTF-8")
 	}
-	data, err := inspectXML([]byte(text), k)
-	if err != nil {
-		return nil, err
-	}
-	doc := etree.NewDocument()
-	doc.ReadSettings.PreserveDuplicateAttrs = true // already rejected, but never drop any silently
-	if err := doc.ReadFromBytes(data); err != nil {
-		return nil, fmt.Errorf("it is not well-formed XML: %w", err)
-	}
-	return doc.Root(), nil
+	return readTree(text, k)
 }
 
 // DocumentText returns an XML document as UTF-8, without a byte order mark or surrounding white space.
@@ -143,14 +131,14 @@ type inspector struct {
 	ids      map[string]bool
 }
 
-// inspectXML rejects unsafe XML: DTDs and entities, comments and processing instructions. It also rejects names
-// with several colons, duplicate attributes or IDs, and content outside the root. It returns the document with
-// normalized attribute values, which Go's parser does not provide.
-func inspectXML(data []byte, k parseLimits) ([]byte, error) {
-	d := xml.NewDecoder(bytes.NewReader(data))
+// readTree builds the tree of a document from the very tokens that it has checked. It rejects unsafe XML: DTDs and entities,
+// comments and processing instructions. It also rejects names with several colons, duplicate attributes or IDs, and content
+// outside the root.
+func readTree(text string, k parseLimits) (*etree.Element, error) {
+	d := xml.NewDecoder(strings.NewReader(text))
 	x := &inspector{parseLimits: k, ids: map[string]bool{}}
-	normalized := make([]byte, 0, len(data))
-	for {
+	doc := etree.NewDocument()
+	for parent := &doc.Element; ; {
 		at := d.InputOffset()
 		token, err := d.RawToken()
 		if errors.Is(err, io.EOF) {
@@ -162,16 +150,49 @@ func inspectXML(data []byte, k parseLimits) ([]byte, error) {
 		if err := x.checkToken(token, at); err != nil {
 			return nil, err
 		}
-		raw := string(data[at:d.InputOffset()])
-		if _, isTag := token.(xml.StartElement); isTag {
-			raw = tagSpaces.Replace(raw)
+		if parent, err = addToken(parent, token, text[at:d.InputOffset()]); err != nil {
+			return nil, fmt.Errorf("it is not well-formed XML: %w", err)
 		}
-		normalized = append(normalized, raw...)
 	}
 	if !x.rooted || len(x.open) > 0 {
 		return nil, errors.New("it is not a complete XML document")
 	}
-	return normalized, nil
+	return doc.Root(), nil
+}
+
+// addToken adds a checked token, whose text is raw, to parent. It returns the parent of the next token.
+func addToken(parent *etree.Element, token xml.Token, raw string) (*etree.Element, error) {
+	switch t := token.(type) {
+	case xml.StartElement:
+		if strings.ContainsAny(raw, "\r\n\t") { // Go's parser does not normalize attribute values
+			normalized, err := xml.NewDecoder(strings.NewReader(tagSpaces.Replace(raw))).RawToken()
+			if err != nil {
+				return nil, err
+			}
+			t, _ = normalized.(xml.StartElement)
+		}
+		e := parent.CreateElement(fullName(t.Name))
+		for _, a := range t.Attr {
+			e.CreateAttr(fullName(a.Name), a.Value)
+		}
+		return e, nil
+	case xml.EndElement:
+		return parent.Parent(), nil
+	case xml.CharData:
+		parent.CreateText(string(t))
+	case xml.Comment:
+		parent.CreateComment(string(t))
+	case xml.ProcInst:
+		parent.CreateProcInst(t.Target, string(t.Inst))
+	}
+	return parent, nil
+}
+
+func fullName(n xml.Name) string {
+	if n.Space == "" {
+		return n.Local
+	}
+	return n.Space + ":" + n.Local
 }
 
 func (x *inspector) checkToken(token xml.Token, at int64) error {
@@ -264,7 +285,19 @@ func (x *inspector) checkAttribute(a xml.Attr) error {
 }
 
 func isPlainName(n xml.Name) bool {
-	return namePattern.MatchString(n.Local) && (n.Space == "" || namePattern.MatchString(n.Space))
+	return isPlainWord(n.Local) && (n.Space == "" || isPlainWord(n.Space))
+}
+
+// isPlainWord restricts the parts of a name to a form that all parsers agree on: [A-Za-z_][A-Za-z0-9_.-]*
+func isPlainWord(word string) bool {
+	for i, c := range []byte(word) {
+		mayLead := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c == '_'
+		mayFollow := '0' <= c && c <= '9' || c == '.' || c == '-'
+		if !mayLead && (i == 0 || !mayFollow) {
+			return false
+		}
+	}
+	return word != ""
 }
 
 // isElement reports whether e has the given namespace and tag.
@@ -297,7 +330,7 @@ func findAll(e *etree.Element, space, tag string) []*etree.Element {
 	if isElement(e, space, tag) {
 		out = append(out, e)
 	}
-	for _, c := range e.ChildElements() {
+	for c := range e.ChildElementsSeq() {
 		out = append(out, findAll(c, space, tag)...)
 	}
 	return out

@@ -112,7 +112,7 @@ func attributeFormat(name string) string {
 	switch {
 	case uriPattern.MatchString(name):
 		return prefix + "uri"
-	case namePattern.MatchString(name):
+	case isPlainWord(name):
 		return prefix + "basic"
 	}
 	return prefix + "unspecified"
