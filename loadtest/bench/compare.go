@@ -48,7 +48,7 @@ func allComparisons() []comparison {
 	out = append(out, comparison{loneRefreshRow + "_entries", loneRefreshRow, "entries", "log entries"})
 	out = append(out, comparison{"failover_writes", "failover_writes", "resume_ms", "ms"})
 	out = append(out, usageComparisons()...)
-	out = append(out, popularAPIComparisons()...)
+	out = slices.Concat(out, popularAPIComparisons(), commandComparisons(), scimComparisons())
 	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
@@ -147,7 +147,8 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 	}
 	switch row {
 	case "delta_100_gateways", "idle_cluster", "failover_writes", loneRefreshRow, gatewayStartRow, besideRS256Row,
-		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow:
+		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow,
+		applyFirstRow, applyUnchangedRow, applyGrowthRow, importAgainRow, scimMemberRow, scimGrowthRow, scimGroupRow:
 		// Too little happens in a turn.
 		return o, 1
 	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":

@@ -215,13 +215,17 @@ func (t *largeTenant) send(ctx context.Context, method, path string, body any) e
 	return nil
 }
 
-// inParallel calls do for from <= n < to on many goroutines, so that the writes share their disk syncs. It stops at the first error.
 func (t *largeTenant) inParallel(ctx context.Context, from, to int, do func(ctx context.Context, n int) error) error {
+	return inParallel(ctx, t.connections, from, to, do)
+}
+
+// inParallel calls do for from <= n < to on many goroutines, so that the writes share their disk syncs. It stops at the first error.
+func inParallel(ctx context.Context, workers, from, to int, do func(ctx context.Context, n int) error) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var taken atomic.Int64
 	var wg sync.WaitGroup
-	for range t.connections {
+	for range workers {
 		wg.Go(func() {
 			for n := from + int(taken.Add(1)) - 1; n < to && ctx.Err() == nil; n = from + int(taken.Add(1)) - 1 {
 				if err := do(ctx, n); err != nil {

@@ -228,5 +228,7 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.planSetups(),
 		s.usageSetups(),
 		s.popularAPISetups(),
+		s.commandSetups(),
+		s.scimSetups(),
 	)
 }

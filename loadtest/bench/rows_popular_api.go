@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"time"
 
@@ -124,6 +125,7 @@ func (b *popularBed) change(ctx context.Context, method, path string, body any) 
 }
 
 // measureLongestWait gets one opaque token after the other for writer while work runs, and returns the longest wait in milliseconds.
+// A write that gets 503 is repeated, and its wait goes on.
 func (n *runningServer) measureLongestWait(ctx context.Context, writer proc.Client, work func() error) (float64, error) {
 	done := make(chan error, 1)
 	go func() { done <- work() }()
@@ -131,7 +133,11 @@ func (n *runningServer) measureLongestWait(ctx context.Context, writer proc.Clie
 	var longest time.Duration
 	for {
 		began := time.Now()
-		if _, err := n.api.IssueToken(ctx, writer, ""); err != nil {
+		_, err := n.api.IssueToken(ctx, writer, "")
+		for proc.StatusOf(err) == http.StatusServiceUnavailable && sleepContext(ctx, 50*time.Millisecond) == nil {
+			_, err = n.api.IssueToken(ctx, writer, "")
+		}
+		if err != nil {
 			return 0, err
 		}
 		longest = max(longest, time.Since(began))

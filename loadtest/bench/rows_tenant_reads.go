@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -41,15 +38,7 @@ func listAct(query string, count int) tenantAct {
 func (s *testbed) prepareExport(ctx context.Context) (runner, error) {
 	t, err := s.largeTenant(ctx)
 	return func(ctx context.Context) (loadgen.Metrics, error) {
-		export := exec.CommandContext(ctx, s.o.bin, "export", "--addr", t.ready.URL)
-		export.Env = append(os.Environ(), "KEYRAFT_TOKEN="+t.api.Token)
-		out, err := export.Output()
-		if err != nil {
-			return nil, fmt.Errorf("keyraft export: %w", err)
-		}
-		if !bytes.Contains(out, []byte(apiName(0))) {
-			return nil, fmt.Errorf("the export lacks the API %s", apiName(0))
-		}
-		return loadgen.Metrics{"cpu_us": float64((export.ProcessState.UserTime() + export.ProcessState.SystemTime()).Microseconds())}, nil
+		c, err := s.runCommand(ctx, t.runningServer, apiName(0), "export")
+		return loadgen.Metrics{"cpu_us": float64(c.ownCPU.Microseconds())}, err
 	}, err
 }

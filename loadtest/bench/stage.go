@@ -44,6 +44,7 @@ type runningServer struct {
 	api     proc.API // with the admin token
 	client  proc.Client
 	startup time.Duration // from the start of the process until it reported ready
+	tenants int           // see addTenant
 }
 
 // coreLayout says on which CPU cores the servers and the load generator run.
