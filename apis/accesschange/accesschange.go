@@ -107,7 +107,7 @@ type Reader struct {
 }
 
 // Find compares the states before and after the writes. It reads only the subscribers of the APIs concerned, unless one of these
-// is open, or is the first or last to have an audience. It fails if the store cannot be read, or when ctx ends.
+// is open, or is the first or last to have an audience that other records name. It fails if the store cannot be read, or when ctx ends.
 func Find(ctx context.Context, before, after *state.View, writes *Writes, reader Reader, now time.Time) (*Report, error) {
 	report := &Report{Loses: List{Items: []Entry{}}, Gains: List{Items: []Entry{}}}
 	written, budget := writes.byTenant(before, after), maxComparisons

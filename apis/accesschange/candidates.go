@@ -136,7 +136,14 @@ func (x *comparison) askAboutManager(name string) error {
 	})
 }
 
+// askAboutPlan asks nothing unless a limit gets lower, since no plan gives anybody an API.
 func (x *comparison) askAboutPlan(name string) error {
+	old, errOld := x.before.v.Plan(x.tenant, name)
+	next, errNext := x.after.v.Plan(x.tenant, name)
+	if err := errors.Join(errOld, errNext); err != nil || !lowersLimit(old, next) {
+		return err
+	}
+
 	apis, err := x.after.v.APIsOffering(x.tenant, name)
 	for _, api := range apis {
 		x.questionAbout(api).isWhole = true
@@ -225,21 +232,35 @@ func (x *comparison) listHolders(pair *apiPair, q *question) ([]string, error) {
 	holders := slices.Collect(maps.Keys(q.holders))
 	if q.isWhole {
 		subscribers, err := x.listSubscribers(pair.name)
-		if admitsEverybody(pair.before.api) || admitsEverybody(pair.after.api) || len(pair.claimed) > 0 {
+		isNamed, errNamed := x.isAnyAudienceNamed(pair.claimed)
+		if admitsEverybody(pair.before.api) || admitsEverybody(pair.after.api) || isNamed {
 			err = errors.Join(err, x.readEverybody())
 			holders = slices.AppendSeq(holders, maps.Keys(x.everybody))
 		}
-		if holders = append(holders, subscribers...); err != nil {
+		if err := errors.Join(err, errNamed); err != nil {
 			return nil, err
 		}
+		holders = append(holders, subscribers...)
 	}
 	slices.Sort(holders)
 	return slices.Compact(holders), nil
 }
 
+// isAnyAudienceNamed reports whether a client may have one of the audiences without an API, before or after the writes.
+func (x *comparison) isAnyAudienceNamed(audiences []string) (bool, error) {
+	for _, audience := range audiences {
+		for _, v := range []*state.View{x.before.v, x.after.v} {
+			if isNamed, err := v.Rules(x.tenant).NamesAudience(oauth.NormalizeAudience(audience)); isNamed || err != nil {
+				return isNamed, err
+			}
+		}
+	}
+	return false, nil
+}
+
 func admitsEverybody(api *state.API) bool { return api.IsOpen() && !api.IsOffline() }
 
-// readEverybody fills x.everybody. No index says who calls an open API, or who names an audience.
+// readEverybody fills x.everybody. No index says who calls an open API.
 func (x *comparison) readEverybody() error {
 	if x.everybody != nil {
 		return nil

@@ -127,6 +127,33 @@ func TestAFirstAPIForAnAudienceListsItsClientsAndCanBeUndone(t *testing.T) {
 	assert.Equal(t, 1, s.tryWrite("POST", "/admin/v1/apis/ledger/undelete", nil).Loses.Count)
 }
 
+func TestAFirstAPIForAnAudienceListsItsClientsHoweverTheyHaveIt(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("scopes", object{"name": "books", "audiences": []string{"https://scope.example"}})
+	s.createMachine("scope", object{"scope": "books"})
+	s.createMachine("default", object{"default_audience": "https://default.example"})
+	s.createMachine("resource", object{"resources": []string{"https://resource.example"}})
+
+	for name, losers := range map[string]int{"scope": 1, "default": 1, "resource": 1, "nobody": 0} {
+		changes := s.tryWrite("POST", "/admin/v1/apis", object{"name": name, "audience": "https://" + name + ".EXAMPLE"})
+		assert.Equal(t, losers, changes.Loses.Count, name)
+	}
+}
+
+func TestOnlyALowerLimitOfAPlanListsItsSubscribers(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	quota := func(limit int) object { return object{"name": "gold", "quota": object{"limit": limit, "per": "day"}} }
+	s.create("plans", quota(100))
+	s.create("apis", object{"name": "ledger", "plans": []string{"gold"}})
+	s.createMachine("job", nil)
+	s.subscribe("ledger", object{"client_id": "job"})
+
+	assert.Empty(t, listChanges(s.tryWrite("PATCH", "/admin/v1/plans/gold", quota(101))))
+	assert.Equal(t, []string{"-job ledger limit_lowered"}, listChanges(s.tryWrite("PATCH", "/admin/v1/plans/gold", quota(99))))
+}
+
 func TestAnAPIDeveloperLearnsOnlyTheNamesOfHerSubscribers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
