@@ -306,6 +306,14 @@ func (r Rules) HasFormerHolders(target Ref) (bool, error) {
 	return r.isIn(target.Name, ClientsByScope, OtherClientsByScope)
 }
 
+// ClientsWithScope returns the sorted IDs of up to limit clients that name a scope.
+func (r Rules) ClientsWithScope(name string, limit int) ([]string, error) {
+	asking, errAsking := lookUp(r.scan, r.tenant, ClientsByScope, limit, name)
+	others, errOthers := lookUp(r.scan, r.tenant, OtherClientsByScope, limit, name)
+	ids := SortedIDs(append(asking, others...))
+	return ids[:min(len(ids), limit)], errors.Join(errAsking, errOthers)
+}
+
 // RefuseLeftOver returns a *MissingError for the field if IsLeftOver is true. Any other error is a failed read.
 func (r Rules) RefuseLeftOver(field string, target Ref) error {
 	isLeftOver, err := r.IsLeftOver(target)

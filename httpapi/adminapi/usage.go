@@ -1,8 +1,6 @@
 package adminapi
 
 import (
-	"slices"
-
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -11,10 +9,8 @@ import (
 )
 
 const (
-	// maxUsageScan limits the rows of each kind that are scanned for references to a resource. usagePage is
-	// the number of rows per read.
+	// maxUsageScan limits the rows of each kind that are scanned for references to a resource.
 	maxUsageScan = 100_000
-	usagePage    = 1000
 	// maxListedUses limits the references of each kind that are listed by name.
 	maxListedUses = 10
 )
@@ -97,19 +93,14 @@ func usesOfScope(r *request, name string) (*usage, error) {
 	for _, rule := range rules {
 		u.add(rule.Kind, r.tenant, rule.Name)
 	}
-	clients := 0
-	for after, hasMore := "", true; hasMore && clients < maxUsageScan; {
-		page := r.view.ListClients(r.tenant, after, usagePage)
-		for _, c := range page {
-			if after = c.GetId(); slices.Contains(c.GetScopes(), name) {
-				u.add("client", r.tenant, after)
-			}
-		}
-		clients, hasMore = clients+len(page), len(page) == usagePage
-		if err := r.ctx.Err(); err != nil {
-			return nil, err
-		}
+
+	clients, err := r.view.Rules(r.tenant).ClientsWithScope(name, maxUsageScan)
+	if err != nil {
+		return nil, err
 	}
-	u.Whole = clients < maxUsageScan
+	for _, id := range clients {
+		u.add("client", r.tenant, id)
+	}
+	u.Whole = len(clients) < maxUsageScan
 	return u, nil
 }

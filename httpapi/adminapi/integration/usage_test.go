@@ -66,8 +66,10 @@ func TestScopeUsageListsScopesAPIsAndClients(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"open"}`)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"shop","scope":"read write"}`)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"other","scope":"write"}`)
+	w.expectJSON(201, "POST", "/admin/v1/clients",
+		`{"client_id":"web","scope":"read","grant_types":["authorization_code"],"redirect_uris":["https://web.example/cb"]}`)
 	got := w.expectJSON(200, "GET", "/admin/v1/scopes/read/usage", "")
-	assert.Equal(t, `{"api":2,"client":1,"scope":1}`, toJSON(got["counts"]))
+	assert.Equal(t, `{"api":2,"client":2,"scope":1}`, toJSON(got["counts"]))
 	assert.Equal(t, true, got["whole"])
 	assert.Contains(t, toJSON(got), `{"kind":"client","name":"shop","tenant":"default"}`)
 	resp := w.expectProblem(409, "in_use", "", "DELETE", "/admin/v1/scopes/read", "")
