@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
@@ -273,9 +274,21 @@ func describeExpectedType(t reflect.Type) string {
 	}
 }
 
+// knownFields holds the results of fieldsOf by type. Working them out would take a tenth of a client's update.
+var knownFields sync.Map
+
 // fieldsOf maps the JSON field names of the struct type t to their Go types. It returns nil, which allows any
-// field, if t is not a struct or implements json.Unmarshaler.
+// field, if t is not a struct or implements json.Unmarshaler. The caller must not change the result.
 func fieldsOf(t reflect.Type) map[string]reflect.Type {
+	known, ok := knownFields.Load(t)
+	if !ok {
+		known, _ = knownFields.LoadOrStore(t, readFields(t))
+	}
+	fields, _ := known.(map[string]reflect.Type)
+	return fields
+}
+
+func readFields(t reflect.Type) map[string]reflect.Type {
 	if t = derefType(t); t == nil || t.Kind() != reflect.Struct {
 		return nil
 	}

@@ -123,6 +123,9 @@ func findConversion(body, record reflect.Type, conversions []Conversion) (Conver
 func copyAs(t reflect.Type) func(reflect.Value) reflect.Value {
 	return func(v reflect.Value) reflect.Value {
 		if v.Kind() != reflect.Pointer || v.IsNil() {
+			if v.Type() == t { // Convert would allocate a copy
+				return v
+			}
 			return v.Convert(t)
 		}
 		clone := reflect.New(v.Type().Elem())
