@@ -86,6 +86,27 @@ func TestUnavailableNodeIsRetried(t *testing.T) {
 	}
 }
 
+func TestDownloadsHonourRetryAfter(t *testing.T) {
+	t.Parallel()
+	busy := func(seconds string) fakeResponse {
+		return fakeResponse{503, `{"error":"temporarily_unavailable","error_description":"too many lists"}`, map[string]string{"Retry-After": seconds}}
+	}
+	gone := fakeResponse{409, `{"code":"conflict","detail":"the third answer"}`, nil}
+
+	for line, request := range map[string]string{
+		"audit export":                     "GET /admin/v1/audit/export",
+		"statement orders --month 2026-01": "GET /admin/v1/apis/orders/statement?month=2026-01",
+		"operator snapshot save -":         "GET /admin/v1/cluster/snapshot",
+	} {
+		call := cliCall{args: strings.Fields(line), timeout: time.Hour}
+		n := newFakeNode(t, map[string][]fakeResponse{request: {busy("0"), busy("0"), gone}})
+		assert.Contains(t, n.runCLI(t, call).err, "the third answer", line)
+
+		n = newFakeNode(t, map[string][]fakeResponse{request: {busy("7200"), gone}})
+		assert.Contains(t, n.runCLI(t, call).err, "too many lists", "%s must not wait beyond its time", line)
+	}
+}
+
 func TestConnectionErrorsAreExplained(t *testing.T) {
 	t.Parallel()
 	closed, err := net.Listen("tcp", "127.0.0.1:0")

@@ -68,7 +68,7 @@ func proxyForS3(r *http.Request) (*url.URL, error) {
 
 // downloadSnapshot passes a new snapshot of the cluster to store, which must verify it.
 func (a *api) downloadSnapshot(ctx context.Context, store func(io.Reader) (backup.Backup, error)) (backup.Backup, error) {
-	resp, err := a.openStream(ctx, admin.SaveSnapshot(), nil, -1)
+	resp, err := a.openDownload(ctx, admin.SaveSnapshot())
 	if err != nil {
 		return backup.Backup{}, err
 	}

@@ -21,11 +21,24 @@ type Line struct {
 
 // Pace holds the timing of a progress line. Delay is the wait before the first output. Redraw is the interval
 // for updating the line in place, and Repeat is the interval for printing new lines instead.
-type Pace struct{ Delay, Redraw, Repeat time.Duration }
+type Pace struct {
+	Delay, Redraw, Repeat time.Duration
+
+	printed *atomic.Pointer[time.Time] // when the last new line appeared; see takeTurn
+}
 
 // DefaultPace keeps quick commands silent.
 func DefaultPace() Pace {
-	return Pace{Delay: 2 * time.Second, Redraw: 250 * time.Millisecond, Repeat: 5 * time.Second}
+	return Pace{Delay: 2 * time.Second, Redraw: 250 * time.Millisecond, Repeat: 5 * time.Second, printed: new(atomic.Pointer[time.Time])}
+}
+
+// takeTurn reports whether a new line may appear now. Operations that are slow together would otherwise print one each.
+func (p Pace) takeTurn() bool {
+	if p.printed == nil {
+		return true
+	}
+	last := p.printed.Load()
+	return (last == nil || time.Since(*last) >= p.Repeat) && p.printed.CompareAndSwap(last, new(time.Now()))
 }
 
 // Start starts printing a progress line labeled what. The caller must call Stop on the result, which
@@ -65,7 +78,9 @@ func (pr *Line) run(w io.Writer, redraw bool, p Pace) {
 				_, _ = io.WriteString(w, "\r\x1b[K"+line)
 				timer.Reset(p.Redraw)
 			} else {
-				_, _ = io.WriteString(w, line+"\n")
+				if p.takeTurn() {
+					_, _ = io.WriteString(w, line+"\n")
+				}
 				timer.Reset(p.Repeat)
 			}
 			shown = true
