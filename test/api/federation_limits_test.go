@@ -20,6 +20,19 @@ func TestOpenIDLoginBringsMaxGroups(t *testing.T) {
 	p := newFakeProvider(t, object{"roles_claim": "groups", "roles_by_name": true})
 	id := text(p.login(object{"groups": numberedNames(state.MaxGroups, 36)}), "sub")
 	assert.Len(t, p.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["roles"], state.MaxGroups)
+
+	refusalOf := func(claims object) string {
+		p.Browser = p.newBrowser()
+		page, _ := p.followButton(p.Open(t, authorizePath()), claims)
+		assert.GreaterOrEqual(t, page.Status, 400)
+		return page.Text
+	}
+	assert.Contains(t, refusalOf(object{"groups": numberedNames(state.MaxGroups+1, 36)}), "groups")
+	assert.Len(t, p.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["roles"], state.MaxGroups, "nothing is cut")
+
+	const fitsAnAnswer = 256<<10*3/4 - 1000 // in base64, beside the other claims
+	p.login(object{"padding": strings.Repeat("a", fitsAnAnswer)})
+	t.Log(refusalOf(object{"padding": strings.Repeat("a", fitsAnAnswer+1000)}))
 }
 
 func TestSAMLRoutesTakeWhatTheParserTakes(t *testing.T) {

@@ -2,12 +2,15 @@ package api
 
 import (
 	"fmt"
+	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // numberedNames returns count different names of this many bytes.
@@ -71,4 +74,56 @@ func TestUserHasUpToMaxGroupsAtEveryDoor(t *testing.T) {
 	assert.Contains(t, refusal, "ann ("+ann+") is already in 1024 groups")
 	s.change(200, "/Users/"+ann, scimDeactivate)
 	assert.Len(t, s.account(ann)["groups"], state.MaxGroups)
+}
+
+func TestLargeRequestsEndAtTheirRoutesLimit(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	for _, tt := range []struct {
+		caller     *apitest.Client
+		path, body string
+		limit      int
+	}{
+		{s.admin, "/admin/v1/users", `{"username":"bob"}`, 1 << 20},
+		{s.admin, "/admin/v1/clients", `{"client_id":"shop"}`, 256 << 10},
+		{s.Client, "/Groups", `{"displayName":"sales"}`, 4 << 20},
+	} {
+		full := tt.body + strings.Repeat(" ", tt.limit-len(tt.body))
+		assert.Contains(t, tt.caller.Expect(413, "POST", tt.path, full+" ").Body, fmt.Sprint(tt.limit))
+		tt.caller.Expect(201, "POST", tt.path, full)
+	}
+}
+
+func TestClientHasAThousandAddressesOfEachKind(t *testing.T) {
+	t.Parallel()
+	admin := startSCIM(t).admin
+	var addresses []string
+	for _, host := range numberedNames(1001, 5) {
+		addresses = append(addresses, "https://"+host+".example")
+	}
+	for _, field := range []string{"redirect_uris", "post_logout_redirect_uris", "allowed_origins"} {
+		client := object{"client_id": field, "grant_types": []string{"authorization_code"}, "redirect_uris": addresses[:1]}
+		client[field] = addresses
+		assert.Contains(t, admin.Expect(400, "POST", "/admin/v1/clients", client).Body, "at most 1000", field)
+		client[field] = addresses[1:]
+		assert.Len(t, admin.Expect(201, "POST", "/admin/v1/clients", client).JSON[field], 1000, field)
+	}
+}
+
+func TestRefusalOfLargeClaimsSaysHowToFilter(t *testing.T) {
+	t.Parallel()
+	admin := startSCIM(t).admin
+	groups := numberedNames(20, 250)
+	for _, name := range groups {
+		admin.Expect(201, "POST", "/admin/v1/groups", object{"name": name})
+	}
+	rule := object{"claim": "teams", "source": "groups"}
+	created := admin.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "job", "groups": groups, "claim_rules": []object{rule}})
+	job, grant := admin.AsClient("job", created.Field("client_secret")), url.Values{"grant_type": {"client_credentials"}}
+
+	refusal := job.Expect(400, "POST", "/oauth2/token", grant).Body
+	assert.Contains(t, refusal, "of at most 4096, and the largest is teams; ask the tenant's administrator to filter it with only")
+	rule["only"] = groups[:2]
+	admin.Expect(200, "PATCH", "/admin/v1/clients/job", object{"claim_rules": []object{rule}})
+	job.Expect(200, "POST", "/oauth2/token", grant)
 }

@@ -3,7 +3,7 @@ package e2e
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -11,10 +11,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/tools/proc"
 )
 
 // TestLeaderKilledWhileAGroupIsRenamed kills the node that serves the request as soon as another one shows the new name, which is
-// usually between the batches.
+// usually between the batches. Once a receipt is complete, every member must have that name.
 func TestLeaderKilledWhileAGroupIsRenamed(t *testing.T) {
 	t.Parallel()
 	w, nodes := startCluster(t)
@@ -54,16 +56,23 @@ func TestLeaderKilledWhileAGroupIsRenamed(t *testing.T) {
 	t.Logf("the rename ended with: %v", <-answered)
 
 	next := w.awaitLeader(rest...)
-	for _, member := range members {
-		w.await("a member under the new name", func(ctx context.Context) error {
-			var user struct{ Groups []string }
-			err := next.Call(ctx, http.MethodGet, "/admin/v1/users/"+member["value"], nil, &user)
-			if err == nil && !slices.Equal(user.Groups, []string{"trade"}) {
-				return fmt.Errorf("she is in %q", user.Groups)
-			}
-			return err
-		})
+	w.await("a complete receipt", func(ctx context.Context) error {
+		var receipt proc.Receipt
+		err := next.Call(ctx, http.MethodGet, "/admin/v1/receipt?timeout=1ms", nil, &receipt)
+		if err == nil && !receipt.Complete {
+			return errors.New("it is incomplete")
+		}
+		return err
+	})
+
+	users := must(proc.List[struct{ Groups []string }](w.stepContext(), next.API, "/admin/v1/users"))(t)
+	renamed := 0
+	for _, user := range users {
+		if slices.Equal(user.Groups, []string{"trade"}) {
+			renamed++
+		}
 	}
+	assert.Equal(t, len(members), renamed)
 	assert.NoError(t, next.Write(w.stepContext(), http.MethodPost, "/admin/v1/groups", map[string]any{"name": "sales"}, nil))
 	w.equalChecksums(rest...)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // describeShops returns a folder that is large enough for its steps to run together.
@@ -55,4 +57,15 @@ func TestALargeFolderIsFinishedAfterAFailure(t *testing.T) {
 	e.interfere("POST /admin/v1/apis", func() bool { return true })
 	left := strings.Count(e.apply(1, describeShops()).says(`not done: create client "c10"`).out, "not done: ")
 	e.apply(0, describeShops()).says(fmt.Sprintf("Applied %d of %[1]d", left))
+}
+
+func TestAFolderWithOneObjectTooManyIsRefusedUnwritten(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	documents := []string{ownerA}
+	for i := range state.MaxOwnerships + 1 {
+		documents = append(documents, fmt.Sprintf("{kind: Role, name: r%d}", i))
+	}
+	e.apply(2, joinDocuments(documents...)).says(`role "r100000" is one too many`).wroteNothing()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -35,6 +36,28 @@ func TestAnImportBringsAllAddressesOfAClientOrNone(t *testing.T) {
 	o.Expect(200, "PATCH", "/admin/v1/clients/full", map[string]any{"redirect_uris": describe("", 1000, 17)["redirectUris"]})
 	o.Expect(400, "PATCH", "/admin/v1/clients/full", map[string]any{"redirect_uris": describe("", 1001, 1)["redirectUris"]})
 	o.Expect(204, "DELETE", "/admin/v1/clients/full", nil)
+}
+
+func TestAnImportBringsAllGroupsOfAUserOrRefusesHer(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	var groups []any
+	var paths []string
+	for i := range state.MaxGroups + 1 {
+		groups, paths = append(groups, map[string]any{"name": fmt.Sprint("g", i)}), append(paths, fmt.Sprint("/g", i))
+	}
+	users := []any{
+		map[string]any{"username": "full", "enabled": true, "groups": paths[1:]},
+		map[string]any{"username": "more", "enabled": true, "groups": paths},
+	}
+	realm := writeTempCSV(t, apitest.ToJSON(map[string]any{"realm": "shop", "enabled": true, "groups": groups, "users": users}))
+
+	got := cliCall{args: []string{"import", "keycloak", realm}, env: o.Env()}.run(t)
+	assert.Equal(t, 1, got.code)
+	assert.Contains(t, got.out+got.err, "more would have 1025, and at most 1024")
+	stored := o.Expect(200, "GET", "/admin/v1/users?imported=true", nil).JSON["items"].([]any)
+	require.Len(t, stored, 1)
+	assert.Len(t, stored[0].(map[string]any)["groups"], state.MaxGroups)
 }
 
 func TestARepeatedImportListsItsUsers(t *testing.T) {
