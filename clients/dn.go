@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"crypto/x509/pkix"
 	"encoding/asn1"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // attribute is one type and value of a distinguished name.
@@ -27,8 +28,8 @@ const dnPair = ` *[^ =\\,+]+ *= *(\\.|[^ #\\,+;])(\\.|[^\\,+;])*`
 
 var (
 	// strictDN excludes the lax and legacy forms that ldap.ParseDN accepts. Its result does not show them.
-	strictDN   = regexp.MustCompile(`^` + dnPair + `([,+]` + dnPair + `)*$`)
-	numericOID = regexp.MustCompile(`^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*))+$`)
+	strictDN   = lazyregexp.New(`^` + dnPair + `([,+]` + dnPair + `)*$`)
+	numericOID = lazyregexp.New(`^(0|[1-9][0-9]*)(\.(0|[1-9][0-9]*))+$`)
 )
 
 func validDN(s string) bool {

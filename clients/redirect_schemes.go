@@ -1,15 +1,15 @@
 package clients
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // schemePattern is the syntax of RFC 3986 §3.1, in lower case.
-var schemePattern = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
+var schemePattern = lazyregexp.New(`^[a-z][a-z0-9+.-]*$`)
 
 // isAppScheme reports whether a scheme can belong to an app on the user's device. No setting allows the others.
 func isAppScheme(scheme string) bool {

@@ -8,9 +8,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // A backend may repeat its key anywhere and in any encoding, most often in an error. So when the proxy has sent a key,
@@ -27,22 +28,22 @@ const longWord = 16
 
 // The forms of values that have no room for a key.
 var (
-	numberForm    = regexp.MustCompile(`^(\d{1,12}(\.\d{1,9})?(ms|[hms])?){1,3}$`) // also a duration, such as 6m0s
-	timeForm      = regexp.MustCompile(`^(\d{4}-\d\d-\d\dT[\d:.]{8,18}(Z|[+-]\d\d:\d\d)|[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} [\d:]{8} GMT)$`)
-	flagForm      = regexp.MustCompile(`^(true|false)$`)
-	requestIDForm = regexp.MustCompile(`^(req_[0-9A-Za-z]{1,32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
-	wordsForm     = regexp.MustCompile(`^([a-z]{1,16}(_[a-z]{1,16}){0,5}|[A-Z]{1,16}(_[A-Z]{1,16}){0,5})$`) // such as rate_limit_error
-	camelForm     = regexp.MustCompile(`^(AI|API|[A-Z][a-z]{1,15}){1,6}$`)                                  // such as ThrottlingException
-	segmentForm   = regexp.MustCompile(`^([a-z_-]{0,16}\d{0,19}|v\d\d?[a-z]{1,5}\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+	numberForm    = lazyregexp.New(`^(\d{1,12}(\.\d{1,9})?(ms|[hms])?){1,3}$`) // also a duration, such as 6m0s
+	timeForm      = lazyregexp.New(`^(\d{4}-\d\d-\d\dT[\d:.]{8,18}(Z|[+-]\d\d:\d\d)|[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} [\d:]{8} GMT)$`)
+	flagForm      = lazyregexp.New(`^(true|false)$`)
+	requestIDForm = lazyregexp.New(`^(req_[0-9A-Za-z]{1,32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+	wordsForm     = lazyregexp.New(`^([a-z]{1,16}(_[a-z]{1,16}){0,5}|[A-Z]{1,16}(_[A-Z]{1,16}){0,5})$`) // such as rate_limit_error
+	camelForm     = lazyregexp.New(`^(AI|API|[A-Z][a-z]{1,15}){1,6}$`)                                  // such as ThrottlingException
+	segmentForm   = lazyregexp.New(`^([a-z_-]{0,16}\d{0,19}|v\d\d?[a-z]{1,5}\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
 	// A key has only such characters, and some languages have no spaces.
-	wordForm = regexp.MustCompile(`[!-~]+`)
+	wordForm = lazyregexp.New(`[!-~]+`)
 
 	// Up to twelve short words and numbers with punctuation between them, such as max_completion_tokens or gpt-4o-2024-08-06.
-	plainNameForm = regexp.MustCompile(`^\W*(([A-Z]?[a-z]{1,16}\d?|\d{1,8}[a-z]?)([\W_]+|$)){1,12}$`)
+	plainNameForm = lazyregexp.New(`^\W*(([A-Z]?[a-z]{1,16}\d?|\d{1,8}[a-z]?)([\W_]+|$)){1,12}$`)
 
 	// The names of the headers by which clients pace themselves.
-	limitHeader = regexp.MustCompile(`^(Retry-After(-Ms)?|X-Should-Retry|Date|((X|Anthropic)-)?Rate-?[Ll]imit(-[A-Z][a-z]{1,11}){1,4})$`)
+	limitHeader = lazyregexp.New(`^(Retry-After(-Ms)?|X-Should-Retry|Date|((X|Anthropic)-)?Rate-?[Ll]imit(-[A-Z][a-z]{1,11}){1,4})$`)
 )
 
 // The parts of RateLimit and RateLimit-Policy, which are lists such as "daily";q=1000;w=86400 or limit=100, remaining=50.
@@ -53,10 +54,10 @@ const (
 )
 
 var (
-	policyForm = regexp.MustCompile(`^` + policyPart + `( ?[,;] ?` + policyPart + `)*$`)
+	policyForm = lazyregexp.New(`^` + policyPart + `( ?[,;] ?` + policyPart + `)*$`)
 	// partitionKey matches the parameter that says whose limit it is. It may be the key itself, in base64.
-	partitionKey = regexp.MustCompile(`; ?pk=:[^:]*:`)
-	momentForm   = regexp.MustCompile(`^@\d{1,12}$`) // RFC 9745
+	partitionKey = lazyregexp.New(`; ?pk=:[^:]*:`)
+	momentForm   = lazyregexp.New(`^@\d{1,12}$`) // RFC 9745
 )
 
 // contentHeaders lists the headers without which a successful body cannot be used safely.

@@ -12,12 +12,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 
 	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
 )
@@ -26,7 +26,7 @@ const maxCredential = 16 << 10 // bytes
 
 // These choose for which of a credential's accounts a provider acts, and which one pays.
 var (
-	accountHeader = regexp.MustCompile(`(?i)^(?:x-)?(?:openai|anthropic|goog|stripe|hf)-(?:.*-)?` +
+	accountHeader = lazyregexp.New(`(?i)^(?:x-)?(?:openai|anthropic|goog|stripe|hf)-(?:.*-)?` +
 		`(?:organization|org|project|workspace|account|tenant|team|user|context|bill)(?:-|$)`)
 	accountParameters = []string{"$userProject", "userProject", "$user_project", "$httpHeaders"} // Google's system parameters
 	accountProtocols  = []string{"openai-organization.", "openai-project."}                      // prefixes, in OpenAI's Realtime API

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
 )
@@ -184,11 +184,11 @@ func (in *inputs) noteOverride(method string) {
 }
 
 // overrideParameter matches the name _method as lenient backends read it.
-var overrideParameter = regexp.MustCompile(`(?i)^[^\pL\pN]*[] _.[]method(\W|$)`)
+var overrideParameter = lazyregexp.New(`(?i)^[^\pL\pN]*[] _.[]method(\W|$)`)
 
 // readQuery notes a method override in the raw query of the request.
 func (in *inputs) readQuery(query string) {
-	for _, method := range anyquery.Find(query, overrideParameter) {
+	for _, method := range anyquery.Find(query, overrideParameter.Compiled()) {
 		if method != "" {
 			in.noteOverride(method)
 		}

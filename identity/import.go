@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
@@ -20,7 +20,7 @@ const (
 )
 
 // importedID matches the IDs that an imported user may keep. No ID that this server generates has this form.
-var importedID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var importedID = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // IsImportableID reports whether a user from another server can keep id, which must be a UUID in lower case.
 func IsImportableID(id string) bool { return importedID.MatchString(id) }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // proposeRule gives m a rule for its opaque tokens that fits those of no other key manager. second is another token, or "". If there
@@ -139,9 +140,9 @@ func (l *life) secondToken(ctx context.Context, s sample) string {
 }
 
 var (
-	tokenPrefix = regexp.MustCompile(`^(?:[A-Za-z]{1,12}[_.:-]){1,3}`)
-	countedRule = regexp.MustCompile(`^(\[[^]]+\])\{(\d+)(?:,(\d+))?\}$`) // such as [0-9a-f]{40}
-	uuidToken   = regexp.MustCompile(anchorPattern(uuidPattern))
+	tokenPrefix = lazyregexp.New(`^(?:[A-Za-z]{1,12}[_.:-]){1,3}`)
+	countedRule = lazyregexp.New(`^(\[[^]]+\])\{(\d+)(?:,(\d+))?\}$`) // such as [0-9a-f]{40}
+	uuidToken   = lazyregexp.New(anchorPattern(uuidPattern))
 )
 
 const (

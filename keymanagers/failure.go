@@ -9,7 +9,6 @@ import (
 	"html"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/failsafe-go/failsafe-go/circuitbreaker"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 )
@@ -223,7 +223,7 @@ func redact(text string, secrets []string) string {
 }
 
 // escapes matches one character as URLs, JSON or HTML escape it.
-var escapes = regexp.MustCompile(`%[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\[/\\"]|&#?\w{1,8};`)
+var escapes = lazyregexp.New(`%[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\[/\\"]|&#?\w{1,8};`)
 
 func unescape(escape string) (plain string) {
 	switch escape[0] { // escapes matches only what can be decoded
@@ -237,10 +237,10 @@ func unescape(escape string) (plain string) {
 	return plain
 }
 
-var jwt = regexp.MustCompile(`eyJ[\w-]{10,}[\w.-]*`)
+var jwt = lazyregexp.New(`eyJ[\w-]{10,}[\w.-]*`)
 
 // secretNames matches the names of fields and headers whose values must be redacted.
-var secretNames = regexp.MustCompile(`(?i)(secret|password|token|assertion|code)$`)
+var secretNames = lazyregexp.New(`(?i)(secret|password|token|assertion|code)$`)
 
 // requestSecrets returns the secret values in a request's headers and body.
 func requestSecrets(r *outbound.Request) (out []string) {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/anybase64"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -207,7 +207,7 @@ func IsBrokenJWT(token string) bool {
 	return decode(parts[0])["alg"] != nil && decode(parts[1]) != nil
 }
 
-var notBase64 = regexp.MustCompile(`[^\w+/-]`)
+var notBase64 = lazyregexp.New(`[^\w+/-]`)
 
 // isUnknown reports whether a member of an introspection response says nothing. Some servers write every member that they know, and
 // leave the unknown values null, empty or 0.

@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
@@ -180,8 +180,8 @@ func (c *converter) announce(name string) {
 }
 
 var (
-	notInName    = regexp.MustCompile(`[^\pL\pN._]+`)
-	notInVersion = regexp.MustCompile(`[^!-.0-~]+`)
+	notInName    = lazyregexp.New(`[^\pL\pN._]+`)
+	notInVersion = lazyregexp.New(`[^!-.0-~]+`)
 )
 
 // nameOf turns a title into a name that fits a proxy's configuration.

@@ -9,11 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // Partners download a copy of the document in JSON. The original is for gateways too, so its extensions, servers and comments
@@ -36,7 +37,7 @@ var (
 	// dataMembers hold values of the API, in which no name has a meaning for OpenAPI.
 	dataMembers = strings.Fields("example value const enum security")
 	// gatewayExtension matches what is left out wherever it stands.
-	gatewayExtension = regexp.MustCompile(`(?i)^x-(wso2|amazon-apigateway|kong|google|tyk|ibm|kusk)-`)
+	gatewayExtension = lazyregexp.New(`(?i)^x-(wso2|amazon-apigateway|kong|google|tyk|ibm|kusk)-`)
 )
 
 // position says what the names in an object mean.

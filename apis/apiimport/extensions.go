@@ -2,26 +2,27 @@ package apiimport
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 var (
 	// restrictingName matches the extensions by which other gateways and frameworks decide who may call.
-	restrictingName = regexp.MustCompile(`(?i)auth($|[^o]|ori)|secur|scope|permission|role|polic|\bacls?\b|access|admin|private|` +
+	restrictingName = lazyregexp.New(`(?i)auth($|[^o]|ori)|secur|scope|permission|role|polic|\bacls?\b|access|admin|private|` +
 		`interceptor|audience|plugin|middleware|guard|restrict|(allow|white|deny|black|block)[-_]?list|^x-apisix-(vars|script|remote)`)
 	// restrictingMember matches further names that do so inside an extension.
-	restrictingMember = regexp.MustCompile(`(?i)jwt|oidc|openid|^(disabled|hidden|block|deny|vars|remote_addrs?)$|^(gateway|java)script$`)
+	restrictingMember = lazyregexp.New(`(?i)jwt|oidc|openid|^(disabled|hidden|block|deny|vars|remote_addrs?)$|^(gateway|java)script$`)
 	// descriptiveName matches what holds examples, documentation or the way to the backend. The names in there decide nothing.
-	descriptiveName = regexp.MustCompile(`(?i)example|sample|snippet|\bdocs?\b|documentation|readme|schema|definition|param|response|` +
+	descriptiveName = lazyregexp.New(`(?i)example|sample|snippet|\bdocs?\b|documentation|readme|schema|definition|param|response|` +
 		`header|cors|webhook|integration|backend|upstream|endpoint`)
 	// trustedHeader matches the headers from which a backend may learn who calls.
-	trustedHeader = regexp.MustCompile(`(?i)user|tenant|group|client|consumer|caller|account|identity|key|token|secret|jwt|internal`)
+	trustedHeader = lazyregexp.New(`(?i)user|tenant|group|client|consumer|caller|account|identity|key|token|secret|jwt|internal`)
 	// pluginList matches the extensions that hold APISIX's plugins by name.
-	pluginList = regexp.MustCompile(`^x-(apisix|adc)-plugins$`)
+	pluginList = lazyregexp.New(`^x-(apisix|adc)-plugins$`)
 	// notableName matches those that are worth a note, but keep nobody out.
-	notableName = regexp.MustCompile(`(?i)internal|throttl|limit|^x-kong-.*-defaults$`)
+	notableName = lazyregexp.New(`(?i)internal|throttl|limit|^x-kong-.*-defaults$`)
 
 	// mildExtensions have a restricting name, but keep nobody out.
 	mildExtensions = strings.Fields(`x-wso2-disable-security x-amazon-apigateway-security-policy x-kong-plugin-rate-limiting

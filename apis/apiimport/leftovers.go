@@ -5,15 +5,16 @@ import (
 	"encoding/json/v2"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // swaggerSections are the members in which a document of Swagger 2 has its components.
 var swaggerSections = []string{"definitions", "parameters", "responses"}
 
 // componentRef matches the start of a reference to a component, or to a part of it. A discriminator's mapping has such strings too.
-var componentRef = regexp.MustCompile(`"#/(components/[^/"]+|definitions|parameters|responses)/([^/"]+)`)
+var componentRef = lazyregexp.New(`"#/(components/[^/"]+|definitions|parameters|responses)/([^/"]+)`)
 
 type component struct{ section, name string }
 

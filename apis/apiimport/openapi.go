@@ -2,10 +2,10 @@ package apiimport
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
@@ -21,9 +21,9 @@ var (
 )
 
 var (
-	knownVersion   = regexp.MustCompile(`^(2(\.0)?|3\.[0-2](\..*)?)$`)
-	serverURL      = regexp.MustCompile(`^(?:([^/]*//)(?:[^/?#]*@)?([^/?#]*))?([^?#]*)`) // scheme, host, path
-	serverVariable = regexp.MustCompile(`\{[^{}]*\}`)
+	knownVersion   = lazyregexp.New(`^(2(\.0)?|3\.[0-2](\..*)?)$`)
+	serverURL      = lazyregexp.New(`^(?:([^/]*//)(?:[^/?#]*@)?([^/?#]*))?([^?#]*)`) // scheme, host, path
+	serverVariable = lazyregexp.New(`\{[^{}]*\}`)
 )
 
 func (c *converter) convertOpenAPI() {

@@ -3,10 +3,10 @@ package apiimport
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -117,17 +117,17 @@ const restSegments = "/{path}/*"
 
 var (
 	// The forms of RFC 6570, WSO2 and Google's HTTP rules, beside OpenAPI's {name}.
-	queryVariables = regexp.MustCompile(`(\{[?&][^{}]*\}|[?&][^=&{}]+=\{[^{}]+\})+$`)
-	restVariable   = regexp.MustCompile(`/\{(\w+\+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}$`)
-	namedSegments  = regexp.MustCompile(`\{[\w.]+=((?:[\w.-]+|\*)(?:/(?:[\w.-]+|\*))*)\}`)
+	queryVariables = lazyregexp.New(`(\{[?&][^{}]*\}|[?&][^=&{}]+=\{[^{}]+\})+$`)
+	restVariable   = lazyregexp.New(`/\{(\w+\+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}$`)
+	namedSegments  = lazyregexp.New(`\{[\w.]+=((?:[\w.-]+|\*)(?:/(?:[\w.-]+|\*))*)\}`)
 	// Google's {name=operations} looks like ASP.NET's default value.
-	defaultValue     = regexp.MustCompile(`\{(\w+)=[\w.-]+\}`)
-	optionalTail     = regexp.MustCompile(`(/\{([^{}]+\?|\w+:\w+=[^{}]+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}|/:\w+\?|\{[/.][^{}]+\}|\[/.+\])/?$`)
-	optionalSegments = regexp.MustCompile(`(\[/.+\]|\{/[^{}]+\})/?$`)
-	oddVariable      = regexp.MustCompile(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
-	variableRun      = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
-	notRouted        = regexp.MustCompile(`\?.*|;[^/]*`)
-	slashes          = regexp.MustCompile(`//+`)
+	defaultValue     = lazyregexp.New(`\{(\w+)=[\w.-]+\}`)
+	optionalTail     = lazyregexp.New(`(/\{([^{}]+\?|\w+:\w+=[^{}]+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}|/:\w+\?|\{[/.][^{}]+\}|\[/.+\])/?$`)
+	optionalSegments = lazyregexp.New(`(\[/.+\]|\{/[^{}]+\})/?$`)
+	oddVariable      = lazyregexp.New(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
+	variableRun      = lazyregexp.New(`(\{[^{}]+\})(\{[^{}]+\})+`)
+	notRouted        = lazyregexp.New(`\?.*|;[^/]*`)
+	slashes          = lazyregexp.New(`//+`)
 )
 
 func (c *converter) convertPath(at value, path string) (t template) {

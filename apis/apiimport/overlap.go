@@ -1,17 +1,17 @@
 package apiimport
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
 var (
 	// spanningVariable matches a parameter whose values may have slashes, such as {+name} or {name:.+}.
-	spanningVariable = regexp.MustCompile(`^\{[^:]*([+*/]|\.\.)|:.*([./^]|\\[SDW]|path)`)
-	spanningTail     = regexp.MustCompile(`/([^/]*(\*|<path:|\.\.\.|\.\+)).*`)
+	spanningVariable = lazyregexp.New(`^\{[^:]*([+*/]|\.\.)|:.*([./^]|\\[SDW]|path)`)
+	spanningTail     = lazyregexp.New(`/([^/]*(\*|<path:|\.\.\.|\.\+)).*`)
 	// anySegment is what match.Shape writes for a parameter.
 	anySegment = match.Shape("{id}")
 )

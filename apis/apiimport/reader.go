@@ -7,12 +7,13 @@ import (
 	"io"
 	"iter"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 const (
@@ -47,7 +48,7 @@ type value struct {
 	place string
 }
 
-var jsonStart = regexp.MustCompile(`^\s*\{\s*"`)
+var jsonStart = lazyregexp.New(`^\s*\{\s*"`)
 
 func newReader(document string) *reader {
 	r := &reader{objects: map[*yaml.Node]object{}}

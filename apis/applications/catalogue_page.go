@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"html"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
@@ -42,7 +42,7 @@ type CataloguePlan struct {
 }
 
 // plainOrigin matches the origins that a Content Security Policy can name.
-var plainOrigin = regexp.MustCompile(`^https?://[a-z0-9.-]+(:[0-9]+)?$`)
+var plainOrigin = lazyregexp.New(`^https?://[a-z0-9.-]+(:[0-9]+)?$`)
 
 // CanTry reports whether the portal's page can call an API at its address with a test token. Only the gateways' reverse proxy is known
 // to allow that, so the API must name a backend.
@@ -125,11 +125,11 @@ const (
 )
 
 var (
-	notProse = regexp.MustCompile("(?m)^ {0,3}#{1,6}( .*)?$|^.*\n[=-]{3,} *$|(?s:```.*?(```|\\z)|<!--.*?-->)|!\\[[^\\]]*\\]\\([^)]*\\)")
-	link     = regexp.MustCompile(`\[([^\]]*)\](\((?:[^()]|\([^()]*\))*\)|\[[^\]]*\])`)
-	tag      = regexp.MustCompile(`(?i)</?[a-z][a-z0-9]*(\s[^>]*)?/?>`)
-	marks    = regexp.MustCompile("(?m)^ *([-*+]|>+) +|\\B\\*+\\b|\\b\\*+\\B|\\*\\*|\\b_+|_+\\b|`")
-	gap      = regexp.MustCompile(`\n\s*\n`)
+	notProse = lazyregexp.New("(?m)^ {0,3}#{1,6}( .*)?$|^.*\n[=-]{3,} *$|(?s:```.*?(```|\\z)|<!--.*?-->)|!\\[[^\\]]*\\]\\([^)]*\\)")
+	link     = lazyregexp.New(`\[([^\]]*)\](\((?:[^()]|\([^()]*\))*\)|\[[^\]]*\])`)
+	tag      = lazyregexp.New(`(?i)</?[a-z][a-z0-9]*(\s[^>]*)?/?>`)
+	marks    = lazyregexp.New("(?m)^ *([-*+]|>+) +|\\B\\*+\\b|\\b\\*+\\B|\\*\\*|\\b_+|_+\\b|`")
+	gap      = lazyregexp.New(`\n\s*\n`)
 )
 
 // summaries holds the summaries by the hash of their text, because a list needs hundreds, and each takes up to half a millisecond.

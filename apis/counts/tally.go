@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
 )
@@ -256,7 +256,7 @@ func serves(tenants []string, tenant string) bool {
 	return len(tenants) == 0 || slices.Contains(tenants, tenant)
 }
 
-var reasonForm = regexp.MustCompile(`^[a-z_]{1,40}$`)
+var reasonForm = lazyregexp.New(`^[a-z_]{1,40}$`)
 
 func isWellFormed(c *wire.Count) bool {
 	const maxName = 255

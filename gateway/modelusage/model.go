@@ -8,9 +8,9 @@ import (
 	"io"
 	"mime"
 	"mime/multipart"
-	"regexp"
 	"slices"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/plans"
 )
 
@@ -21,7 +21,7 @@ const (
 )
 
 // encodedName matches the parameter name in the form of RFC 2231, which only some parsers of forms read.
-var encodedName = regexp.MustCompile(`(?i);\s*name\*`)
+var encodedName = lazyregexp.New(`(?i);\s*name\*`)
 
 // ReadOther reads the body of a call to any other endpoint than those of ReadRequest for its model. It may name none, since
 // the path may choose, or no model may be involved.

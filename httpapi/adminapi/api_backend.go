@@ -1,12 +1,12 @@
 package adminapi
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -120,11 +120,11 @@ func checkJWTAudience(audience string) error {
 }
 
 // notForClaims matches further headers that no claim may fill. Forward auth sends a claim's header in a response.
-var notForClaims = regexp.MustCompile(`(?i)^(?:authorization|www-authenticate|set-cookie|location|cache-control|date|server|expect|te|` +
+var notForClaims = lazyregexp.New(`(?i)^(?:authorization|www-authenticate|set-cookie|location|cache-control|date|server|expect|te|` +
 	`trailer|keep-alive|via|retry-after|(?:x-)?ratelimit.*|(?:x-)?api-?key|x-real-ip|client-cert.*|(?:x-original|x-rewrite|x-envoy|openai|x-goog)-.*)$`)
 
 // forwardedUser matches the headers of oauth2-proxy, by which many backends know their user.
-var forwardedUser = regexp.MustCompile(`(?i)^x-forwarded-(?:user|email|groups|preferred-username)$`)
+var forwardedUser = lazyregexp.New(`(?i)^x-forwarded-(?:user|email|groups|preferred-username)$`)
 
 func (b *apiBody) mayHoldClaim(header string) bool {
 	isSame := func(other string) bool { return strings.EqualFold(header, other) }

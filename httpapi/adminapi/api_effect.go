@@ -2,11 +2,11 @@ package adminapi
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // possibleParameter matches text that is common in literal paths, as in /$metadata and /users:search, but that some
 // routers take for a parameter.
-var possibleParameter = regexp.MustCompile(`\$\pL|[\pL\pN]:\pL`)
+var possibleParameter = lazyregexp.New(`\$\pL|[\pL\pN]:\pL`)
 
 // checkEffect refuses the settings of an API that look like a restriction, but would never apply. old is the
 // stored API, or nil.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -16,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -55,10 +55,10 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 }
 
 // ownSecret matches the beginning of every opaque value that Keyraft issues.
-var ownSecret = regexp.MustCompile(`^kr([bdjknr]?1|[ir])_`)
+var ownSecret = lazyregexp.New(`^kr([bdjknr]?1|[ir])_`)
 
 // pastedAround matches what comes with a token that is copied from JSON, a form or a command.
-var pastedAround = regexp.MustCompile("[\"'`]|token=|[,;]$")
+var pastedAround = lazyregexp.New("[\"'`]|token=|[,;]$")
 
 // checkTokenOf refuses a text that is plainly no token of m, because revoking it there would end nothing. isOpaque means that
 // it is no JWT.

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -42,7 +42,7 @@ const (
 )
 
 // chosenCredential matches a credential that the caller brings. It must fit a bearer token (RFC 6750 §2.1).
-var chosenCredential = regexp.MustCompile(`^[A-Za-z0-9._~+/-]{32,200}={0,2}$`)
+var chosenCredential = lazyregexp.New(`^[A-Za-z0-9._~+/-]{32,200}={0,2}$`)
 
 // gatewayMembers is what a caller says about a gateway.
 type gatewayMembers struct {

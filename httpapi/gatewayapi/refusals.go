@@ -3,7 +3,6 @@ package gatewayapi
 import (
 	"cmp"
 	"net/netip"
-	"regexp"
 	"slices"
 	"time"
 
@@ -12,12 +11,13 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 var (
-	codeForm  = regexp.MustCompile(`^[a-z_]{0,40}$`) // of an error or a reason
-	keyIDForm = regexp.MustCompile(`^[\w-]{0,32}$`)
+	codeForm  = lazyregexp.New(`^[a-z_]{0,40}$`) // of an error or a reason
+	keyIDForm = lazyregexp.New(`^[\w-]{0,32}$`)
 )
 
 // handleRefusals handles POST /gateway/v1/refusals. It changes only this node's memory, so it also works without a

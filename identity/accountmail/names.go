@@ -1,9 +1,10 @@
 package accountmail
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // maxNameLength limits a name in a mail, in characters. It is too short for a message.
@@ -11,10 +12,10 @@ const maxNameLength = 40
 
 var (
 	// longNumber finds what a phone offers to call. Its first digits are the group.
-	longNumber = regexp.MustCompile(`(\pN(?:[ ().+-]*\pN){3})(?:[ ().+-]*\pN){3,}`)
+	longNumber = lazyregexp.New(`(\pN(?:[ ().+-]*\pN){3})(?:[ ().+-]*\pN){3,}`)
 	// version finds a number such as 2.1 at the end of a word, and dottedWord any word with a dot inside.
-	version    = regexp.MustCompile(`^[^.]*\pN(\.\pN+){1,2}[^.\pL\pN]*$`)
-	dottedWord = regexp.MustCompile(`[^ ]*\.[^ ]+`)
+	version    = lazyregexp.New(`^[^.]*\pN(\.\pN+){1,2}[^.\pL\pN]*$`)
+	dottedWord = lazyregexp.New(`[^ ]*\.[^ ]+`)
 )
 
 // shortenName returns a name on one short line, without the characters of a URL, an address or a quotation.

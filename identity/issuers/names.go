@@ -2,10 +2,10 @@ package issuers
 
 import (
 	"crypto"
-	"regexp"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
 )
@@ -14,7 +14,7 @@ import (
 const maxRecordsOfIssuer = 64
 
 // recordName cannot look like a URL, nor hold the # of a qualified subject.
-var recordName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
+var recordName = lazyregexp.New(`^[A-Za-z0-9][\w.-]{0,63}$`)
 
 // CheckName validates the name of a trusted issuer's record. The error is a *validation.FieldError.
 func CheckName(v *state.View, i *state.TrustedIssuer) error {

@@ -3,13 +3,14 @@ package scim
 import (
 	"encoding/json"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/elimity-com/scim/filter"
 	"github.com/elimity-com/scim/schema"
 	parser "github.com/scim2/filter-parser/v2"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // maxFilter limits a filter or a path, in bytes.
@@ -27,9 +28,9 @@ const quoted = `"(?:[^"\\]|\\.)*"`
 
 var (
 	// The patterns also match what they must skip: a string, or another escape.
-	singleQuoted       = regexp.MustCompile(quoted + `|'[^'"\\]*'`)
-	trailingComparison = regexp.MustCompile(quoted + `|\]\.[\w$]+ +(?:pr\b|\w\w +(?:` + quoted + `|\w+))`)
-	escape             = regexp.MustCompile(`\\(?:u[0-9a-fA-F]{4}|.)`)
+	singleQuoted       = lazyregexp.New(quoted + `|'[^'"\\]*'`)
+	trailingComparison = lazyregexp.New(quoted + `|\]\.[\w$]+ +(?:pr\b|\w\w +(?:` + quoted + `|\w+))`)
+	escape             = lazyregexp.New(`\\(?:u[0-9a-fA-F]{4}|.)`)
 )
 
 // prepare rewrites what the parser refuses: \u escapes in lower case, 'single quotes', and Entra's

@@ -1,18 +1,19 @@
 package match
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // MaxKeyPlaces is how many headers an API may name for its API keys, and how many query parameters.
 const MaxKeyPlaces = 8
 
 var (
-	keyHeaderName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
-	keyQueryName  = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
+	keyHeaderName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
+	keyQueryName  = lazyregexp.New(`^[A-Za-z0-9][\w.-]{0,63}$`)
 	// reservedHeader matches the headers that have another meaning for proxies or gateways.
-	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:(?:x-)?keyraft|x-forwarded|content|access-control|proxy|mcp|sec)-.*|x-jwt-assertion|x-request-id|x-http-method.*|x-method-override|upgrade|host|cookie|connection|origin|dpop|forwarded|transfer-encoding)$`)
+	reservedHeader = lazyregexp.New(`(?i)^(?:(?:(?:x-)?keyraft|x-forwarded|content|access-control|proxy|mcp|sec)-.*|x-jwt-assertion|x-request-id|x-http-method.*|x-method-override|upgrade|host|cookie|connection|origin|dpop|forwarded|transfer-encoding)$`)
 )
 
 // IsCredentialHeader reports whether an API may take a token or an API key from this header.

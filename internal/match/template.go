@@ -5,17 +5,19 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // anyValue stands for a parameter in the shape of a segment. No valid path has control characters.
 const anyValue = "\x03"
 
 var (
-	parameter = regexp.MustCompile(`\{[^{}*/]+\}`)
-	plainName = regexp.MustCompile(`^[\pL\pN_-]+(\.[\pL\pN_-]+)*$`)
+	parameter = lazyregexp.New(`\{[^{}*/]+\}`)
+	plainName = lazyregexp.New(`^[\pL\pN_-]+(\.[\pL\pN_-]+)*$`)
 	// foreignSyntax has a group for each character with which other routers mark a parameter or a pattern. The first are
 	// not allowed in a path at all (RFC 3986 §3.3). A colon after a word or a placeholder begins a custom method (AIP-136).
-	foreignSyntax = regexp.MustCompile(`([<>\[\]|^"\x60])|/(\()|[^\pL\pN})](:)|(\$)(?:[{/]|$)|(\.)(?:\+|\.\.)|\}(\+)(?:/|$)`)
+	foreignSyntax = lazyregexp.New(`([<>\[\]|^"\x60])|/(\()|[^\pL\pN})](:)|(\$)(?:[{/]|$)|(\.)(?:\+|\.\.)|\}(\+)(?:/|$)`)
 	// keptEscapes matches, for each kind of router, the needless escapes (RFC 3986 §3.3) that it does not decode before it routes.
 	keptEscapes = [...]*regexp.Regexp{
 		regexp.MustCompile(`(?i)%(2[146-9b-e]|3[\dad]|4[\da-f]|6[1-9a-f]|[57][\da]|5f|7e)`), // all

@@ -1,14 +1,15 @@
 package refusals
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // plainSegment matches a segment of a path that has no room for a key or token.
-var plainSegment = regexp.MustCompile(`^\.?[a-z_.-]{0,16}[0-9]{0,10}$`)
+var plainSegment = lazyregexp.New(`^\.?[a-z_.-]{0,16}[0-9]{0,10}$`)
 
 // CleanAtGateway is Clean for a gateway's record. Before the call, Path may be a whole URL, APIKey is the ID of any
 // well-formed key, and Client names the client of an authentic token or a known API key.

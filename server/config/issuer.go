@@ -3,21 +3,21 @@ package config
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 var (
 	// issuerHost matches a host name in ASCII or an IP address, without brackets.
-	issuerHost = regexp.MustCompile(`^[A-Za-z0-9._:-]+$`)
+	issuerHost = lazyregexp.New(`^[A-Za-z0-9._:-]+$`)
 	// issuerPath matches paths that browsers, proxies and cookies all leave unchanged.
-	issuerPath = regexp.MustCompile(`^(/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`)
+	issuerPath = lazyregexp.New(`^(/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`)
 	// reservedPath matches paths that a node could not tell from its own routes. WSO2's /t/{domain} has a
 	// dot, which no tenant ID has.
-	reservedPath = regexp.MustCompile(`^/(portal|assets|t/[^./]+)(/|$)|^/t$`)
+	reservedPath = lazyregexp.New(`^/(portal|assets|t/[^./]+)(/|$)|^/t$`)
 )
 
 // normalizeIssuer writes the issuer's scheme, host and port as browsers and URL libraries do: in lower case,

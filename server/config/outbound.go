@@ -3,13 +3,13 @@ package config
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 )
 
-var hostPattern = regexp.MustCompile(`^(\*|(\*\.)?[\w-]+(\.[\w-]+)*)$`)
+var hostPattern = lazyregexp.New(`^(\*|(\*\.)?[\w-]+(\.[\w-]+)*)$`)
 
 // findCommonVariable returns the variable that many programs share for a setting, such as HTTPS_PROXY, and its
 // value. The value is "" if there is none. Every other source overrides it.

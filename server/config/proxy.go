@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
@@ -65,7 +65,7 @@ func parseBackends(items []string, only string) (map[string]*url.URL, error) {
 type BackendCredential struct{ File, Header string }
 
 // managedHeader matches the headers that the proxy or HTTP itself sets.
-var managedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|mcp)-.*|x-jwt-assertion|host|connection|upgrade|te|trailer|.*-encoding)$`)
+var managedHeader = lazyregexp.New(`(?i)^(?:(?:x-keyraft|x-forwarded|content|mcp)-.*|x-jwt-assertion|host|connection|upgrade|te|trailer|.*-encoding)$`)
 
 // BackendCredentials returns the credentials of backends, each under a URL or the name of a backend. The settings must
 // be valid.

@@ -7,11 +7,11 @@ import (
 	"net/netip"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -23,12 +23,12 @@ const tlsAPIAddr = "127.0.0.1:9443"
 const freePort = "127.0.0.1:0"
 
 // headerName matches valid header names. It excludes underscores, which servers and proxies turn into dashes.
-var headerName = regexp.MustCompile(`^[A-Za-z0-9-]{1,64}$`)
+var headerName = lazyregexp.New(`^[A-Za-z0-9-]{1,64}$`)
 
-var nodeID = regexp.MustCompile(`^[a-z0-9-]{1,64}$`)
+var nodeID = lazyregexp.New(`^[a-z0-9-]{1,64}$`)
 
 // envName matches valid environment variable names.
-var envName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+var envName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // fillDefaults sets the defaults that depend on other settings.
 func (c *Config) fillDefaults(settings Settings) {

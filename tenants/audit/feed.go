@@ -8,10 +8,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // Errors of ReadFeed.
@@ -64,7 +64,7 @@ type position struct {
 
 const noRow = "000000000000"
 
-var positionForm = regexp.MustCompile(`^([0-9]{1,18})-([0-9a-f]{8})([0-9a-f]{12})$`)
+var positionForm = lazyregexp.New(`^([0-9]{1,18})-([0-9a-f]{8})([0-9a-f]{12})$`)
 
 func (p position) String() string { return fmt.Sprintf("%d-%s%s", p.number, p.log, p.row) }
 

@@ -12,11 +12,11 @@ import (
 	"fmt"
 	"math"
 	"path"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // The types of the events that are no rows of the log. No filter applies to them.
@@ -53,7 +53,7 @@ func (e *event) encode() ([]byte, error) {
 	return bytes.TrimSpace(body.Bytes()), err
 }
 
-var notInType = regexp.MustCompile(`[^a-z0-9]+`)
+var notInType = lazyregexp.New(`[^a-z0-9]+`)
 
 // eventOf returns the event for a row. It shares line.
 func eventOf(tenant string, seq uint64, line []byte) *event {
@@ -76,7 +76,7 @@ func missedBefore(oldest *event, first uint64) *event {
 	return &event{Type: typeMissed, Time: oldest.Time, Tenant: oldest.Tenant, Data: data, first: first, last: last}
 }
 
-var patternForm = regexp.MustCompile(`^!?(\*|[a-z0-9_*]{1,100}\.[a-z0-9_*]{1,100})$`)
+var patternForm = lazyregexp.New(`^!?(\*|[a-z0-9_*]{1,100}\.[a-z0-9_*]{1,100})$`)
 
 // IsPattern reports whether text can be part of a filter: a type such as client.create, in which * stands for any
 // text. A leading ! excludes what it matches.

@@ -2,10 +2,11 @@ package seal
 
 import (
 	"context"
-	"regexp"
 	"strings"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 	bcryptRound = 64
 )
 
-var bcryptForm = regexp.MustCompile(`^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$`)
+var bcryptForm = lazyregexp.New(`^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$`)
 
 // CheckSecretHash checks that VerifySecret supports an imported hash of a client secret: bcrypt, or a PHC string
 // of PBKDF2. It returns ErrPasswordHash, or ErrPasswordCost if the hash is too expensive.

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/signers/wire"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 	allTenants     = "*"
 )
 
-var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
+var validName = lazyregexp.New(`^[a-z0-9][a-z0-9-]{0,31}$`)
 
 // Spec is one entry of the setting keys.signers.
 type Spec struct {

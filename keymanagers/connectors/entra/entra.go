@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
@@ -212,7 +213,7 @@ func (c *Connector) pollUntilDone(ctx context.Context, step func() (done bool, e
 }
 
 // idPattern matches valid Graph IDs.
-var idPattern = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
+var idPattern = lazyregexp.New(`^[0-9A-Za-z-]{1,64}$`)
 
 func (c *Connector) applicationPath(clientID string) (string, error) {
 	if !idPattern.MatchString(clientID) {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	sdk "github.com/keyraft/keyraft/sdk/plugin"
@@ -42,7 +42,7 @@ type Program struct {
 	Env    []string // "NAME=value"; it inherits no variable of the node
 }
 
-var form = regexp.MustCompile(`^([a-z][a-z0-9-]{0,31})=(/[^,@]+)@sha256:([0-9a-f]{64})$`)
+var form = lazyregexp.New(`^([a-z][a-z0-9-]{0,31})=(/[^,@]+)@sha256:([0-9a-f]{64})$`)
 
 // ParsePrograms parses the list of allowed plug-ins. Each item has the form NAME=/PATH@sha256:HEX.
 func ParsePrograms(list []string) ([]Program, error) {

@@ -11,9 +11,10 @@ import (
 	"maps"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // ExportOptions selects what Export reads.
@@ -88,7 +89,7 @@ func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, erro
 }
 
 // tenantID matches what is safe as the name of a folder. Every valid ID of a tenant matches.
-var tenantID = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
+var tenantID = lazyregexp.New(`^[a-z0-9][a-z0-9.-]*$`)
 
 var errTenantID = errors.New("a tenant's ID has only a-z, 0-9, '-' and '.'")
 
@@ -280,7 +281,7 @@ func (e *Export) addDocument(t target, members object) {
 	e.Documents = append(e.Documents, doc)
 }
 
-var notInVariable = regexp.MustCompile(`[^A-Z0-9]+`)
+var notInVariable = lazyregexp.New(`[^A-Z0-9]+`)
 
 // convertValue returns v with numbers that YAML can write, and with a reference for each secret. words are the
 // parts of the name of such a secret's variable.
@@ -310,7 +311,7 @@ func (e *Export) convertValue(v any, words []string) any {
 }
 
 // plainWords matches the words of a variable if its name can be read in only one way.
-var plainWords = regexp.MustCompile(`^secret\n[a-z0-9]+\n[A-Za-z ]+\n[a-z0-9]+\n(connection\n)?[a-z0-9]+(_[a-z0-9]+)*$`)
+var plainWords = lazyregexp.New(`^secret\n[a-z0-9]+\n[A-Za-z ]+\n[a-z0-9]+\n(connection\n)?[a-z0-9]+(_[a-z0-9]+)*$`)
 
 // addVariable returns the name of a secret's environment variable. The name depends on no other object, and no
 // other secret can get it: otherwise a new object could take over a variable, and receive its value.

@@ -8,13 +8,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -177,7 +177,7 @@ func (f *Folder) enterFolder(path string, depth int) bool {
 }
 
 // onlyInJSON matches the characters that a JSON text may contain, but that YAML refuses or takes for a line break.
-var onlyInJSON = regexp.MustCompile(`[\x{7f}-\x{9f}\x{2028}\x{2029}\x{feff}\x{fffe}\x{ffff}]`)
+var onlyInJSON = lazyregexp.New(`[\x{7f}-\x{9f}\x{2028}\x{2029}\x{feff}\x{fffe}\x{ffff}]`)
 
 func (f *Folder) readStream(name string, r io.Reader) {
 	text, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
@@ -443,7 +443,7 @@ func (r *valueReader) readValue(n *yaml.Node, path string, depth int) any {
 }
 
 // leadingZero matches a number such as 0600. YAML 1.1 reads it as 384, and YAML 1.2 as 600.
-var leadingZero = regexp.MustCompile(`^[-+]?0[0-9_]`)
+var leadingZero = lazyregexp.New(`^[-+]?0[0-9_]`)
 
 func (r *valueReader) readScalar(n *yaml.Node, path string) any {
 	var flag bool

@@ -11,13 +11,13 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/wording"
 )
@@ -202,7 +202,7 @@ func (e *Export) addOpenAPI(ctx context.Context, t target) error {
 	return nil
 }
 
-var notInFileName = regexp.MustCompile(`[^a-z0-9-]+`)
+var notInFileName = lazyregexp.New(`[^a-z0-9-]+`)
 
 // nameFile returns a file's name that no other API gets, even where the file system ignores case.
 func nameFile(api string) string {

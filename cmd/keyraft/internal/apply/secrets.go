@@ -9,8 +9,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 const (
@@ -51,7 +52,7 @@ func isSecretPlaceholder(v any) bool {
 	return len(members) == 1 && members["set"] == true
 }
 
-var privatePEM = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----`)
+var privatePEM = lazyregexp.New(`-----BEGIN [A-Z ]*PRIVATE KEY-----`)
 
 // isPrivateKey reports whether v is a private or symmetric JWK (RFC 7518 §6), or a text with a private key as PEM.
 func isPrivateKey(v any) bool {
@@ -61,7 +62,7 @@ func isPrivateKey(v any) bool {
 }
 
 // urlPassword matches the user name and password of a URL (RFC 3986 §3.2.1).
-var urlPassword = regexp.MustCompile(`(://[^\s/?#"<>:]*:)[^\s/?#"<>]+@`)
+var urlPassword = lazyregexp.New(`(://[^\s/?#"<>:]*:)[^\s/?#"<>]+@`)
 
 // urlPasswordProblem is the problem of a file with such a URL.
 const urlPasswordProblem = "a URL in a file must not contain a password; remove it, and replace it if others can read this file"

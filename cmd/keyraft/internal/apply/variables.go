@@ -3,10 +3,11 @@ package apply
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // Variables holds the values for ${NAME} in files. They never come from the environment by themselves, because a plan shows
@@ -14,10 +15,10 @@ import (
 type Variables map[string]string
 
 var (
-	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	wholeNumber  = regexp.MustCompile(`^(0|-?[1-9][0-9]{0,17})$`)
+	variableName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	wholeNumber  = lazyregexp.New(`^(0|-?[1-9][0-9]{0,17})$`)
 	// placeholder matches the escape $${, a variable, and any other ${.
-	placeholder = regexp.MustCompile(`\$\$\{|\$\{([A-Za-z_][A-Za-z0-9_]*\})?`)
+	placeholder = lazyregexp.New(`\$\$\{|\$\{([A-Za-z_][A-Za-z0-9_]*\})?`)
 )
 
 // Set reads NAME=VALUE. The error does not repeat the text.

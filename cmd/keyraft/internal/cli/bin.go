@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -235,7 +235,7 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 }
 
 // plainWord matches what a shell needs no quotes for.
-var plainWord = regexp.MustCompile(`^\w[\w.@:/-]*$`)
+var plainWord = lazyregexp.New(`^\w[\w.@:/-]*$`)
 
 // commandLine returns another command for the record that cmd has dealt with. It keeps the typed name, unless that needs quotes, or
 // is for the bin, where several records can have it.

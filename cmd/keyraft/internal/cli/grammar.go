@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // overridableFlags may be repeated, so that a wrapper script can set defaults. The last value applies.
@@ -57,7 +57,7 @@ func applyGrammar(root *cobra.Command, c console) {
 }
 
 // dashedID matches a base64url ID of 12 bytes or more that begins with a dash, as one in 64 does.
-var dashedID = regexp.MustCompile(`^-[\w-]{15,}$`)
+var dashedID = lazyregexp.New(`^-[\w-]{15,}$`)
 
 // protectDashedIDs moves such an ID, and the arguments that follow it, behind "--", so that it is not read as a flag.
 func protectDashedIDs(root *cobra.Command, words []string) []string {

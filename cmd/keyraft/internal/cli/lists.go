@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -30,9 +30,9 @@ const (
 
 var (
 	// fieldInHelp finds the JSON field with which the help of a flag ends.
-	fieldInHelp = regexp.MustCompile(`\(([\w.]+)\)$`)
+	fieldInHelp = lazyregexp.New(`\(([\w.]+)\)$`)
 	// emptinessInHelp finds what the help of a flag says about an empty list, which often allows more than any other.
-	emptinessInHelp = regexp.MustCompile(`(if empty|by default|the default is|defaults to)[^;(]*[^;( ]`)
+	emptinessInHelp = lazyregexp.New(`(if empty|by default|the default is|defaults to)[^;(]*[^;( ]`)
 )
 
 // listEdit says how one flag of an update changes a stored list. The entries to add are in the request's body.

@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 const setHelp = "any other field, as FIELD=VALUE; the value is a word, a list with commas, or JSON"
@@ -74,7 +74,7 @@ func typeOfField(schema any, name string) reflect.Type {
 	return nil
 }
 
-var uriScheme = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*:/`)
+var uriScheme = lazyregexp.New(`^[a-zA-Z][a-zA-Z0-9+.-]*:/`)
 
 // splitList splits text at the commas that are not part of a URL's query. If every entry must be a URL, it splits only
 // where the next one begins.

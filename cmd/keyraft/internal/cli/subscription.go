@@ -9,13 +9,13 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -500,7 +500,7 @@ func looksAtSubscribers(cmd *cobra.Command) bool {
 }
 
 // generatedID matches the ID of an application.
-var generatedID = regexp.MustCompile(`^a[a-z2-7]{16}$`)
+var generatedID = lazyregexp.New(`^a[a-z2-7]{16}$`)
 
 // addSubscribers adds the subscribers with the name in text to own, which are the caller's applications of that name, unless
 // looking for those has failed with ownErr. An API developer sees the applications of others only there. So she cannot see

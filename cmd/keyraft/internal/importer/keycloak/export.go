@@ -7,12 +7,12 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // Realm holds the parts of a Keycloak realm export that the import converts; see importer.Decode. A users file has the
@@ -149,7 +149,7 @@ type realmFlow struct {
 }
 
 // usersFile matches the end of the name of a users file, such as shop-users-0.json.
-var usersFile = regexp.MustCompile(`-(federated-)?users-\d+\.json$`)
+var usersFile = lazyregexp.New(`-(federated-)?users-\d+\.json$`)
 
 // ReadExport reads one realm from a file or folder of "kc.sh export". name chooses among several realms
 // and may be "". If path is the realm file in an export's folder, the users files beside it are read too.

@@ -6,12 +6,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -582,7 +582,7 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 }
 
 // providerName matches the names that the server accepts for an identity provider.
-var providerName = regexp.MustCompile(`^[\w.-]{1,64}$`)
+var providerName = lazyregexp.New(`^[\w.-]{1,64}$`)
 
 // checkProviderNames refuses a provider whose name or address the server would refuse, with advice in Keycloak's terms.
 func checkProviderNames(r *importer.Row) {

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -142,8 +142,8 @@ func (m realmMapper) listTargets(isLightweight bool) (targets []string) {
 }
 
 var (
-	claimPart    = regexp.MustCompile(`(\\.|[^\\.])+`)
-	claimEscapes = regexp.MustCompile(`\\(.)`)
+	claimPart    = lazyregexp.New(`(\\.|[^\\.])+`)
+	claimEscapes = lazyregexp.New(`\\(.)`)
 )
 
 // convertClaimName converts the name of a claim. In Keycloak, every dot without a backslash nests, even in a URL.

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // api is what the routes say about the requests below one context, at one host.
@@ -97,7 +97,7 @@ func newAPI(first *Route, host string, routes []*Route) *api {
 	return a
 }
 
-var notInName = regexp.MustCompile(`[^\w.]+`)
+var notInName = lazyregexp.New(`[^\w.]+`)
 
 // nameAPIs names each API after its service, or its route, or its route with path and host: the first that no other shares.
 func nameAPIs(apis []*api) {

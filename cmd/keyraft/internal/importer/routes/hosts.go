@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // A gateway here chooses by context first, and then by host. So a context gets an API for each host whose routes reach it, and one for
 // all other hosts. That one exists even if it admits nobody, because an API that is alone at its context answers at every host.
 
-var plainHost = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*(:\d{1,5})?$`)
+var plainHost = lazyregexp.New(`^[\w-]+(\.[\w-]+)*(:\d{1,5})?$`)
 
 // listWildcards returns those of the route's hosts that an API's address cannot have.
 func (r *Route) listWildcards() []string {

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // Options holds what the operator knows and the file does not say.
@@ -22,11 +23,11 @@ type Options struct {
 }
 
 // guardingPlugin matches the plugins that decide who may call, such as jwt, basic-auth or ip-restriction.
-var guardingPlugin = regexp.MustCompile(
+var guardingPlugin = lazyregexp.New(
 	`(?i)(^|[-_])(o?auth[z2]?|jw[te]|oidc|openid|saml|acl|opa|rbac|restriction|termination|blocker|bot|csrf)([-_]|$)`)
 
 // divertingPlugin matches the plugins that may send a request elsewhere, or answer it themselves.
-var divertingPlugin = regexp.MustCompile(`^(route-|ai-proxy|serverless|ext-plugin|grpc-|mcp-bridge)|dubbo|function|-upstream$|` +
+var divertingPlugin = lazyregexp.New(`^(route-|ai-proxy|serverless|ext-plugin|grpc-|mcp-bridge)|dubbo|function|-upstream$|` +
 	`^(traffic-split|canary|redirect|mocking|fault-injection|workflow|aws-lambda|openwhisk|public-api|forward-proxy|kafka-proxy|` +
 	`degraphql|datakit|request-callout)$`)
 
@@ -188,7 +189,7 @@ func (r *Route) NoteCountedBy(what string) {
 	r.NoteGap(fmt.Sprintf("a limit that was counted by %.100s is counted for each application", what), "check that the plan fits")
 }
 
-var plainPath = regexp.MustCompile(`^(/[\w.~:@-]+)*/?$`)
+var plainPath = lazyregexp.New(`^(/[\w.~:@-]+)*/?$`)
 
 func isPlain(path string) bool {
 	return plainPath.MatchString(path) && !strings.Contains(path+"/", "./")

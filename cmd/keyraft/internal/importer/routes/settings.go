@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -27,7 +27,7 @@ type CORS struct {
 	Gaps          []importer.Gap
 }
 
-var plainOrigin = regexp.MustCompile(`^[a-z][a-z0-9-]*://[a-z0-9_-]+(\.[a-z0-9_-]+)*(:\d{1,5})?$`)
+var plainOrigin = lazyregexp.New(`^[a-z][a-z0-9-]*://[a-z0-9_-]+(\.[a-z0-9_-]+)*(:\d{1,5})?$`)
 
 // Allow adds an origin, or match.AnyOrigin. Set AllowsCookies first.
 func (c *CORS) Allow(text string) {

@@ -5,11 +5,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 )
 
@@ -344,7 +344,7 @@ func (g *Gateway) storeApplications(ctx context.Context, m *importer.Migration, 
 }
 
 // placeholder matches what a script or the gateway replaces with the real key.
-var placeholder = regexp.MustCompile(`^\$[A-Z_][A-Z0-9_]*$|\$\{|\{\{|(?i:^\{vault://|^\$(env|secret)://)|^\*+$`)
+var placeholder = lazyregexp.New(`^\$[A-Z_][A-Z0-9_]*$|\$\{|\{\{|(?i:^\{vault://|^\$(env|secret)://)|^\*+$`)
 
 // isWeak reports whether a key is short or monotonous enough to be guessed.
 func isWeak(key string) bool {
