@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -110,6 +111,53 @@ func TestLargeGroupLosesItsMembersInBatches(t *testing.T) {
 			assert.Zero(t, n.countMembers("trade"))
 		})
 	}
+}
+
+func TestAMemberInTheBinDoesNotJoinTheNextGroupOfThatName(t *testing.T) {
+	t.Parallel()
+	last := memberID(largeGroup - 1)
+	for _, order := range []string{
+		"delete bin finish create undelete", "delete bin finish undelete create",
+		"rename bin finish create undelete", "rename bin finish undelete create",
+		"bin rename finish create undelete", "bin rename finish undelete create",
+	} {
+		t.Run(order, func(t *testing.T) {
+			t.Parallel()
+			n, _ := newNodeWithLargeGroup(t)
+			acts := map[string]func(){
+				"delete":   func() { n.must(&command.DeleteGroup{Tenant: "default", Name: "sales"}) },
+				"rename":   func() { n.must(scimGroup("sales", "trade", n.View().Group("default", "sales").GetGeneration())) },
+				"bin":      func() { n.must(&command.DeleteUser{Tenant: "default", Id: last}) },
+				"finish":   n.finishGroupChange,
+				"create":   func() { n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "sales"}}) },
+				"undelete": func() { n.undelete("default", state.BinUser, last) },
+			}
+			for act := range strings.FieldsSeq(order) {
+				n.now += 2000
+				acts[act]()
+			}
+			assert.Empty(t, recordOnly(n.View().User("default", last)).GetGroups())
+		})
+	}
+}
+
+func TestAUserInTheBinKeepsAGroupWhoseNameWasFreedBefore(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	user := testUser("u", "ann")
+	user.Groups = []string{"sales"}
+	create := func() command.Command {
+		return &command.PutGroup{Group: &state.Group{Tenant: "default", Name: "sales"}}
+	}
+	for _, c := range []command.Command{
+		&command.SetFeatureLevel{Level: 2}, create(), &command.DeleteGroup{Tenant: "default", Name: "sales"}, create(),
+		&command.PutUser{User: user}, &command.DeleteUser{Tenant: "default", Id: "u"},
+	} {
+		n.now += 2000
+		n.must(c)
+	}
+	n.undelete("default", state.BinUser, "u")
+	assert.Equal(t, []string{"sales"}, recordOnly(n.View().User("default", "u")).GetGroups())
 }
 
 func TestPagesOfASourceFollowItsUsers(t *testing.T) {

@@ -8,6 +8,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
+// renamedGroup is the kind of the Deletion for a name that a group has given up.
+const renamedGroup = "renamed group"
+
 func (s step) putScimSource(c *command.PutScimSource) command.Result {
 	next := c.GetSource()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription(), next.GetIdentityProvider()); r != command.Accepted {
@@ -154,6 +157,9 @@ func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 		next.Scim = nil
 	}
 	s.PutGroup(next)
+	if name != c.GetName() && s.Counters().Level >= 2 {
+		s.noteDeletion(tenant, renamedGroup, c.GetName(), &state.Deletion{})
+	}
 
 	s.setMembership(tenant, source, c.GetName(), leaving, false)
 	s.setMembership(tenant, source, name, joining, true)

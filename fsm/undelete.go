@@ -54,11 +54,25 @@ func (u undeletion) create(put command.Command) command.Reject {
 	return r.Reject
 }
 
-// withoutDeleted returns names without the roles or groups that were deleted meanwhile, since others may have their names now.
+// withoutDeleted returns names without the roles or groups that were deleted or renamed meanwhile, since others may have their names now.
 func (u undeletion) withoutDeleted(kind string, names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return fitsKey(name) && u.deletedAt(u.entry.GetTenant(), kind, name) >= u.entry.GetDeletedAt()/1000*1000
-	})
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return fitsKey(name) && u.hasLost(kind, name) })
+}
+
+// hasLost reports whether the name no longer stands for the role or group that the record had.
+func (u undeletion) hasLost(kind, name string) bool {
+	tenant, binnedAt := u.entry.GetTenant(), u.entry.GetDeletedAt()
+	freedAt, createdAt := u.deletedAt(tenant, kind, name), u.Role(tenant, name).GetCreatedAt()
+	if kind == state.RefGroup {
+		freedAt, createdAt = max(freedAt, u.deletedAt(tenant, renamedGroup, name)), u.Group(tenant, name).GetCreatedAt()
+	}
+	if freedAt >= binnedAt/1000*1000 {
+		return true
+	}
+
+	// The record may have gone to the bin before the batches of an earlier deletion or rename reached it.
+	hadPresentOne := createdAt != 0 && createdAt <= binnedAt
+	return u.Counters().Level >= 2 && freedAt != 0 && !hadPresentOne
 }
 
 // presentOwner does to the record's owner what the deletion of a client has done to the records outside the bin.
