@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	maxGroupBody = 4 << 20 // bytes; Okta sends all members at once
-	workTimeout  = 30 * time.Second
-	receiptURN   = "urn:keyraft:scim:Receipt"
+	maxBody     = 4 << 20 // bytes; Okta sends all members of a group at once, and a user with all her groups
+	workTimeout = 30 * time.Second
+	receiptURN  = "urn:keyraft:scim:Receipt"
 )
 
 // Deps holds the services that the endpoints call. All fields are required.
@@ -79,9 +79,7 @@ func Routes(d Deps) []httpapi.Route {
 			d.route("PUT", item, func(x *call) error { return x.respond(x.Replace(x.ctx, k, x.id, x.body)) }),
 			d.route("PATCH", item, func(x *call) error { return x.respond(x.Patch(x.ctx, k, x.id, x.body)) }),
 		} {
-			if k == scim.Groups {
-				write.MaxBody = maxGroupBody
-			}
+			write.MaxBody = maxBody
 			routes = append(routes, write)
 		}
 	}

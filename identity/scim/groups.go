@@ -183,7 +183,23 @@ func (s groupStore) write(ctx context.Context, id string, doc Object, members []
 	case changes == 0 && !renamed && old.GetExternalId() == c.GetScim().GetExternalId():
 		return s.checkUnchanged(ctx, c)
 	}
-	return s.commit(ctx, c.GetName(), c)
+
+	err = s.commit(ctx, c.GetName(), c)
+	if errors.Is(err, command.NotReady) {
+		return s.explainLackOfRoom(c)
+	}
+	return err
+}
+
+// explainLackOfRoom names the member who has reached her limit since compareMembers, or else blames the tenant's limit.
+func (s groupStore) explainLackOfRoom(c *command.PutScimGroup) error {
+	if _, _, err := s.compareMembers(nil, s.listMembers(c.GetAdd())); err != nil {
+		return err
+	}
+	if s.View.Group(c.GetTenant(), c.GetName()) != nil { // she has already left another group
+		return command.Stale
+	}
+	return invalidValue.Withf("the tenant has %d groups, and no room for another; provision fewer", len(s.View.Groups(c.GetTenant())))
 }
 
 // checkUnchanged returns command.Stale if the members on disk may be newer than the group in memory.
@@ -257,12 +273,6 @@ func (s groupStore) commit(ctx context.Context, name string, c command.Command) 
 		return command.Stale
 	case errors.Is(err, command.Conflict):
 		return errGroupTaken
-	case errors.Is(err, command.NotReady):
-		if s.View.Group(s.Source.GetTenant(), name) != nil { // a member has just reached her limit, and the next attempt names her
-			return command.Stale
-		}
-		return invalidValue.Withf("the tenant has no room for another group, or a member has just reached %d groups; provision fewer",
-			s.View.GroupLimit())
 	default:
 		return err
 	}

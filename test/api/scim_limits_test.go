@@ -3,14 +3,15 @@ package api
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // numberedNames returns count different names of this many bytes.
@@ -76,11 +77,45 @@ func TestUserHasUpToMaxGroupsAtEveryDoor(t *testing.T) {
 	assert.Len(t, s.account(ann)["groups"], state.MaxGroups)
 }
 
+func TestAUserInManyGroupsCanBePutBack(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann := s.addUser("ann")
+	for _, name := range numberedNames(220, 250) {
+		s.addGroup(name, ann)
+	}
+	got := s.Expect(200, "GET", "/Users/"+ann, nil)
+	require.Greater(t, len(got.Body), 64<<10)
+
+	got.JSON["active"] = false
+	assert.Equal(t, false, s.Expect(200, "PUT", "/Users/"+ann, got.JSON).JSON["active"])
+	assert.Len(t, s.account(ann)["groups"], 220)
+}
+
+func TestParallelGroupsNameTheUserAtHerLimit(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann := s.addUser("ann")
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, object{"groups": numberedNames(state.MaxGroups-1, 8)})
+
+	var answers [8]Response
+	var all sync.WaitGroup
+	for i := range answers {
+		all.Go(func() { answers[i] = s.Send("POST", "/Groups", scimGroup(fmt.Sprint("team-", i), ann)) })
+	}
+	all.Wait()
+	refusals := slices.DeleteFunc(answers[:], func(r Response) bool { return r.Status == 201 })
+	assert.Len(t, refusals, len(answers)-1)
+	for _, r := range refusals {
+		assert.Contains(t, r.Body, "ann ("+ann+") is already in 1024 groups")
+	}
+}
+
 func TestLargeRequestsEndAtTheirRoutesLimit(t *testing.T) {
 	t.Parallel()
 	s := startSCIM(t)
 	for _, tt := range []struct {
-		caller     *apitest.Client
+		caller     *Client
 		path, body string
 		limit      int
 	}{
