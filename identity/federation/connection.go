@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/servertls"
@@ -60,7 +61,11 @@ func (l *Broker) call(ctx context.Context, p *state.IdentityProvider, req outbou
 	if err != nil {
 		return nil, err
 	}
-	return client.Call(ctx, req)
+	resp, err := client.Call(ctx, req)
+	if errors.Is(err, outbound.ErrTooLarge) {
+		return nil, fmt.Errorf("%w: it may have %d KiB; let the provider send fewer groups or claims", err, req.Limit>>10)
+	}
+	return resp, err
 }
 
 // cacheKey keeps a document that one provider's CAs have vouched for from all providers with other CAs.

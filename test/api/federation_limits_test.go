@@ -27,12 +27,12 @@ func TestOpenIDLoginBringsMaxGroups(t *testing.T) {
 		assert.GreaterOrEqual(t, page.Status, 400)
 		return page.Text
 	}
-	assert.Contains(t, refusalOf(object{"groups": numberedNames(state.MaxGroups+1, 36)}), "groups")
+	assert.Contains(t, refusalOf(object{"groups": numberedNames(state.MaxGroups+1, 36)}), "of at most 1024")
 	assert.Len(t, p.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["roles"], state.MaxGroups, "nothing is cut")
 
 	const fitsAnAnswer = 256<<10*3/4 - 1000 // in base64, beside the other claims
 	p.login(object{"padding": strings.Repeat("a", fitsAnAnswer)})
-	t.Log(refusalOf(object{"padding": strings.Repeat("a", fitsAnAnswer+1000)}))
+	assert.Contains(t, refusalOf(object{"padding": strings.Repeat("a", fitsAnAnswer+1000)}), "256 KiB")
 }
 
 func TestSAMLRoutesTakeWhatTheParserTakes(t *testing.T) {
