@@ -194,11 +194,14 @@ func (s *Step) awaitsOwner(steps map[identity]*Step) bool {
 // listEarlierAPIs returns the steps of an API's earlier version, and of the APIs to which its scopes belong. They must
 // come first, because the server compares their owners.
 func (s *Step) listEarlierAPIs(steps map[identity]*Step) (apis []*Step) {
-	if s.doc == nil || s.kind.name != kindAPI {
+	if s.kind.name != kindAPI {
 		return nil
 	}
-	if earlier := steps[identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "succeeds")}]; earlier != nil {
+	if earlier := steps[identity{s.tenant, kindAPI + "/" + textOf(s.finalMembers(), "succeeds")}]; earlier != nil {
 		apis = append(apis, earlier)
+	}
+	if s.doc == nil { // deletions run in reverse, so a version goes before the deletion of its predecessor can change it
+		return apis
 	}
 	for _, r := range s.kind.references {
 		for _, name := range collectTexts(s.finalMembers(), strings.Split(r.path, ".")) {

@@ -95,7 +95,7 @@ func TestDownloadsHonourRetryAfter(t *testing.T) {
 
 	for line, request := range map[string]string{
 		"audit export":                     "GET /admin/v1/audit/export",
-		"statement orders --month 2026-01": "GET /admin/v1/apis/orders/statement?month=2026-01",
+		"statement orders --month 2026-01": "GET /admin/v1/apis/~b3JkZXJz/statement?month=2026-01",
 		"operator snapshot save -":         "GET /admin/v1/cluster/snapshot",
 	} {
 		call := cliCall{args: strings.Fields(line), timeout: time.Hour}

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
 
 // describeShops returns a folder that is large enough for its steps to run together.
@@ -68,4 +70,25 @@ func TestAFolderWithOneObjectTooManyIsRefusedUnwritten(t *testing.T) {
 		documents = append(documents, fmt.Sprintf("{kind: Role, name: r%d}", i))
 	}
 	e.apply(2, joinDocuments(documents...)).says(`role "r100000" is one too many`).wroteNothing()
+}
+
+func TestPruningDeletesVersionsWhateverTheirNames(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	e.apply(0, joinDocuments(ownerA, "{kind: API, name: shop-v9}", "{kind: API, name: shop-v10, spec: {succeeds: shop-v9}}"), "--yes")
+	e.apply(0, ownerA, "--prune", "--yes").says("Applied 2 of 2")
+}
+
+func TestAnIssuersInlineMetadataNeedsNoAdvice(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	corp := testsaml.New(t, "https://corp.example")
+	folder := joinDocuments(ownerA, "{kind: Client, name: wiki}", apitest.ToJSON(map[string]any{
+		"kind": "TrustedIssuer", "name": corp.ID,
+		"spec": map[string]any{"kind": "saml", "metadata": corp.MetadataAsIDP(t), "clients": []string{"wiki"}},
+	}))
+	assert.NotContains(t, e.apply(0, folder).text, "write it that way")
+	assert.NotContains(t, e.apply(0, folder).says("the cluster matches the files").wroteNothing().text, "write it that way")
 }
