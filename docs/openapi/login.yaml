@@ -978,6 +978,7 @@ paths:
               type: object
               properties:
                 token: {$ref: '#/x-properties/token'}
+                replaces: {type: string, description: 'The codes that the confirmation page was shown for. If they have changed, nothing happens'}
       responses:
         '200':
           description: The codes, shown only once

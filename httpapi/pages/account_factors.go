@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"errors"
 	"html/template"
 	"net/url"
@@ -34,6 +35,7 @@ type (
 		Next                string // the next step of a login, which replaces Back
 		Codes               []string
 		Replaces            bool
+		Stored              string // the ID of the codes that the form would replace
 	}
 	removePage struct {
 		Action, Back, Token, ID, Name string
@@ -152,6 +154,8 @@ func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
 	return x.finishEnrolment(login, amrPasskey, mark)
 }
 
+const noCodes = "none"
+
 // showRecovery handles GET /account/recovery, which offers to create recovery codes.
 func (p *pages) showRecovery(x *pageRequest, login authorize.CurrentLogin) error {
 	factors, err := x.requireFactors(login.User)
@@ -160,14 +164,20 @@ func (p *pages) showRecovery(x *pageRequest, login authorize.CurrentLogin) error
 	}
 	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{
 		Action: x.tenantPath(recoveryPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Replaces: factors.Codes > 0,
+		Stored: cmp.Or(factors.Recovery.GetId(), noCodes),
 	})
 }
 
 // createRecoveryCodes handles POST /account/recovery. It creates new recovery codes and shows them once.
 func (p *pages) createRecoveryCodes(x *pageRequest, login authorize.CurrentLogin) error {
-	if _, err := x.requireFactors(login.User); err != nil {
+	factors, err := x.requireFactors(login.User)
+	if err != nil {
 		return err
 	}
+	if seen := x.form.Get("replaces"); seen != "" && seen != cmp.Or(factors.Recovery.GetId(), noCodes) {
+		return x.redirectToPage(recoveryPath) // a reload must not end the codes that she has just written down
+	}
+
 	codes, err := p.Factors.NewRecoveryCodes(x.ctx, x.view, login.User)
 	if errors.Is(err, command.Stale) { // her factors have changed meanwhile
 		return x.redirectToAccount()
