@@ -1,6 +1,6 @@
 // Fails when the first load has grown beyond its budget: what index.html names and what
 // that imports at once, as the server compresses it. And when a part of Mantine is used
-// without its styles, which no compiler sees.
+// without its styles, or a text's key is cast, which no compiler sees.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
@@ -34,6 +34,11 @@ const sources = readdirSync('src', { recursive: true })
   .filter((f) => f.endsWith('.tsx'))
   .map((f) => readFileSync(`src/${f}`, 'utf8'))
   .join('\n')
+// A cast would hide a missing text from the compiler.
+if (/ as Key\b(?!\[)/.test(sources)) {
+  console.log('a text is named with "as Key"; give its variable parts a literal type instead')
+  process.exit(1)
+}
 const parts = [...sources.matchAll(/import \{([^}]*)\} from '@mantine\/core'/g)].flatMap((m) => m[1].split(',').map((n) => n.trim()))
 const bare = new Set(parts.filter((n) => existsSync(`node_modules/@mantine/core/styles/${n}.css`) && !styles.includes(`/${n}.css`)))
 if (bare.size) {

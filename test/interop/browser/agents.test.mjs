@@ -39,7 +39,7 @@ test('an agent is created, and a tree, the agent and its owner are stopped with 
 
   const child = await post(agent, 'agents', { name: 'helper' })
   const token = await ownToken(child)
-  await window.keyboard.press('Escape')
+  await window.getByRole('dialog').getByRole('button', { name: 'Close', exact: true }).filter({ hasText: 'Close' }).click()
   await heading(window, name)
   await window.getByRole('link', { name: 'helper', exact: true }).waitFor()
   // press waits for the stop's request, and then for its receipt.

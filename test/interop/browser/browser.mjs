@@ -24,13 +24,14 @@ export async function launch() {
 export const quit = () => browser.close()
 
 // visit gives a test a window with no cookies. trouble, in it, is what went wrong on the
-// way; allowed says which of it the test wants to see.
-export async function visit(t, { allowed = /^$/, ...options } = {}) {
+// way; allowed says which of it the test wants to see. agrees answers the browser's own questions.
+export async function visit(t, { allowed = /^$/, agrees = () => true, ...options } = {}) {
   const context = await browser.newContext({ locale: 'en-GB', ignoreHTTPSErrors: true, ...options })
   context.setDefaultTimeout(timeout)
   const window = await context.newPage()
   const trouble = []
   window.on('console', (message) => message.type() === 'error' && trouble.push(message.text()))
+  window.on('dialog', (question) => (question.type() === 'alert' && trouble.push(`alert: ${question.message()}`), agrees(question) ? question.accept() : question.dismiss()))
   window.on('pageerror', (err) => trouble.push(err.message))
   window.on('request', (request) => {
     const page = request.frame().url()

@@ -366,7 +366,7 @@ test('an application changes over to a new secret in peace, and the old one is e
   await window.getByRole('dialog').getByRole('button', { name: 'Create' }).click()
   const second = await shown()
   assert.deepEqual([await ask(first), await ask(second)], [200, 200])
-  await window.getByRole('row').filter({ hasText: 'never' }).getByRole('button', { name: 'Revoke secret' }).click()
+  await window.getByRole('row').filter({ hasNotText: 'newest' }).getByRole('button', { name: 'Revoke secret' }).click()
   await window.getByRole('dialog').getByRole('button', { name: 'Revoke secret' }).click()
   await window.getByRole('button', { name: 'Revoke secret' }).first().waitFor({ state: 'detached' })
   assert.deepEqual([await ask(first), await ask(second)], [401, 200])

@@ -45,7 +45,7 @@ test('an administrator adds a webhook, sees why it fails, skips an event and rep
   await field('URL').fill(`http://127.0.0.1:${receiver.address().port}`)
   await press('Save')
   await dialog.getByText(/^whsec_/).waitFor()
-  await window.keyboard.press('Escape')
+  await window.getByRole('dialog').getByRole('button', { name: 'Close', exact: true }).filter({ hasText: 'Close' }).click()
   await heading(window, name)
   await press('Send a test event')
   await window.getByText('The receiver accepted the test event.').waitFor()

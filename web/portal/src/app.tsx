@@ -5,19 +5,24 @@ import { lazy, Suspense, useEffect, useRef, useState } from 'react'
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
-import { CheckReturn, checkReturnPath } from './parts/check-return'
-import { LossQuestion } from './parts/access-changes'
-import { Brand } from './parts/brand'
-import { Door, Person } from './parts/icons'
-import { Notice } from './parts/notice'
-import { Failure, IconButton, Loading, Page } from './parts/parts'
-import { LanguageChoice, Theme } from './parts/preferences'
-import { linkTo, session, SessionContext, useRights, type Session } from './parts/session'
 import { NoAccess } from './pages/no-access'
 import { SignIn } from './pages/sign-in'
+import { LossQuestion } from './parts/access-changes'
+import { useAct } from './parts/act'
+import { Brand } from './parts/brand'
+import { CheckReturn, checkReturnPath } from './parts/check-return'
+import { Dialog } from './parts/dialog'
+import { Boundary, Failure } from './parts/failure'
+import { holdsInput, mayDiscard, useGuards } from './parts/guards'
+import { Door, Person } from './parts/icons'
+import { EndedLogin, NewLogin, newLoginPath } from './parts/new-login'
+import { Notice } from './parts/notice'
+import { IconButton, Loading, Page } from './parts/parts'
+import { LanguageChoice, Theme } from './parts/preferences'
+import { linkTo, session, SessionContext, useRights, type Session } from './parts/session'
 import { changeWarnings } from './parts/warnings'
 import { Search } from './search'
-import { load, preferred, textOf, TextContext, useText, type Language, type Text as Texts } from './text/text'
+import { load, preferred, TextContext, textOf, useText, type Language, type Text as Texts } from './text/text'
 
 const Visitor = lazy(() => import('./pages/visitor'))
 
@@ -38,7 +43,11 @@ export const App = () => {
     first.current ??= me
   }, [me])
   const queries = useQueryClient()
-  useEffect(() => onEnd(() => void queries.invalidateQueries({ queryKey: ['session'] })), [queries])
+  const { refetch: check } = who
+  useEffect(() => onEnd(() => void check()), [check])
+  // The page outlasts its session while it holds input.
+  const [kept, keep] = useState<Session>()
+  if (who.data !== kept && (me || !kept?.signed_in || !holdsInput())) keep(who.data)
   if (!text) return null
   const remember = (language: Language) => {
     localStorage.setItem('keyraft-language', language)
@@ -52,31 +61,36 @@ export const App = () => {
         }}
       >
         <Router base={`${base}/portal`}>
-          {location.pathname === `${base}/portal${checkReturnPath}` ? (
-            <CheckReturn />
-          ) : who.isPending ? (
-            <Loading />
-          ) : !who.data ? (
-            <Failure error={who.error} />
-          ) : who.data.signed_in ? (
-            <SessionContext value={who.data}>
-              <Shell who={who.data} language={remember} />
-              <LossQuestion />
-            </SessionContext>
-          ) : (
-            <Switch>
-              {who.data.catalogue && (
-                <Route path="/catalogue">
-                  <Suspense fallback={<Loading />}>
-                    <Visitor visitor={who.data} language={remember} />
-                  </Suspense>
+          <Boundary>
+            {location.pathname === `${base}/portal${checkReturnPath}` ? (
+              <CheckReturn />
+            ) : who.isPending ? (
+              <Loading />
+            ) : !who.data ? (
+              <Failure error={who.error} />
+            ) : me && location.pathname === `${base}/portal${newLoginPath}` ? (
+              <NewLogin />
+            ) : kept?.signed_in ? (
+              <SessionContext value={kept}>
+                <Shell who={kept} language={remember} />
+                <LossQuestion />
+                {!me && <EndedLogin onLogin={check} />}
+              </SessionContext>
+            ) : (
+              <Switch>
+                {who.data.catalogue && (
+                  <Route path="/catalogue">
+                    <Suspense fallback={<Loading />}>
+                      <Visitor visitor={who.data} language={remember} />
+                    </Suspense>
+                  </Route>
+                )}
+                <Route>
+                  <SignIn visitor={who.data} language={remember} />
                 </Route>
-              )}
-              <Route>
-                <SignIn visitor={who.data} language={remember} />
-              </Route>
-            </Switch>
-          )}
+              </Switch>
+            )}
+          </Boundary>
         </Router>
       </MantineThemeProvider>
     </TextContext>
@@ -110,10 +124,12 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
   }, [queries])
   // Administrators of the default tenant often set the cluster up. The menu tells them why they cannot operate it.
   const mayOperate = rights.admin && who.tenant === 'default'
-  const leave = async () => {
+  const leave = useAct(async () => {
+    if (!mayDiscard(t)) return
     const { logout } = (await (await send('/portal/session/end', { method: 'POST' })).json()) as { logout?: string }
     location.assign(logout ?? `${base}/portal`) // leaving the page clears all cached data
-  }
+  }, [])
+  useGuards()
   const isNarrow = useMediaQuery('(max-width: 62em)', undefined, { getInitialValueInEffect: false })
   const preferences = (
     <>
@@ -152,7 +168,7 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
               <Person />
             </IconButton>
           )}
-          <IconButton label={t('app.sign_out')} onClick={() => void leave()}>
+          <IconButton label={t('app.sign_out')} onClick={() => leave.mutate(undefined)}>
             <Door />
           </IconButton>
         </Group>
@@ -167,24 +183,31 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
       </AppShell.Navbar>
       <AppShell.Main id="content" tabIndex={-1} style={{ outline: 'none' }}>
         <Box maw={1200} mx="auto">
+          {leave.isError && (
+            <Dialog opened title={t('app.sign_out')} onClose={leave.reset}>
+              <Failure error={t('app.still_signed_in')} />
+            </Dialog>
+          )}
           <Tabs />
           {/* The search can lead from one record straight to another, which must not inherit the first one's form. */}
-          <Suspense key={at} fallback={<Loading />}>
-            <Switch>
-              {pages.map(({ path, label, needs, Content }) => (
-                <Route key={path} path={path === '/' ? path : `${path}/*?`}>
-                  {rights[needs] ? <Content /> : <NoAccess title={t(label)} mayOperate={mayOperate && needs === 'cluster'} />}
+          <Boundary key={at}>
+            <Suspense fallback={<Loading />}>
+              <Switch>
+                {pages.map(({ path, label, needs, Content }) => (
+                  <Route key={path} path={path === '/' ? path : `${path}/*?`}>
+                    {rights[needs] ? <Content /> : <NoAccess title={t(label)} mayOperate={mayOperate && needs === 'cluster'} />}
+                  </Route>
+                ))}
+                <Route>
+                  <Page title={t('app.not_found')}>
+                    <Anchor component={Link} href={linkTo('/')}>
+                      {t('app.home')}
+                    </Anchor>
+                  </Page>
                 </Route>
-              ))}
-              <Route>
-                <Page title={t('app.not_found')}>
-                  <Anchor component={Link} href={linkTo('/')}>
-                    {t('app.home')}
-                  </Anchor>
-                </Page>
-              </Route>
-            </Switch>
-          </Suspense>
+              </Switch>
+            </Suspense>
+          </Boundary>
         </Box>
       </AppShell.Main>
       <Notice />

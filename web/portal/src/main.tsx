@@ -70,7 +70,11 @@ const contrast: CSSVariablesResolver = () => ({
 // Retry only when a node is busy or unreachable. A rejected request would be rejected again.
 const client = new QueryClient({
   defaultOptions: {
+    // By default, the library would keep a write while the browser is offline, and send it later.
+    mutations: { networkMode: 'always' },
     queries: {
+      networkMode: 'always',
+      refetchOnReconnect: true,
       staleTime: 5_000,
       // send has already repeated what a node itself has refused.
       retry: (times, error) =>

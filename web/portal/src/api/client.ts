@@ -17,7 +17,7 @@ export const brand = { name: meta('brand') || 'Keyraft', logo: meta('logo'), acc
 export const callable = decodeURIComponent(meta('callable'))
 
 type Method = 'get' | 'post' | 'put' | 'patch' | 'delete'
-type Operation<P extends keyof paths, M extends Method> = paths[P] extends Record<M, infer O> ? O : never
+export type Operation<P extends keyof paths, M extends Method> = paths[P] extends Record<M, infer O> ? O : never
 type Json<T> = T extends { content: { 'application/json': infer B } } ? B : undefined
 // Some writes answer 200 only for a dry run, which tryCall sends.
 type Real<R> = R extends { 200: { content: { 'application/json': infer B } } } ? (keyof B extends 'access_changes' ? Omit<R, 200> : R) : R
@@ -33,6 +33,10 @@ export type Options<O> = {
   body?: Body<O>
   /** the ETag that a change is based on */
   match?: string
+  /** gets the record as it is stored now, and throws if the user has not seen that. The change then names this version. */
+  seen?: (stored: never) => void
+  /** runs before a write, but not before its repeat, and can stop it by throwing */
+  before?: () => Promise<unknown>
   signal?: AbortSignal
   /** ask the user also if callers gain an API by this write, or if it disables or blocks */
   asksAlways?: boolean
@@ -51,6 +55,9 @@ export class Problem extends Error {
     super(detail)
   }
 }
+
+/** isUnknown reports whether a write that has failed with this error may have happened all the same. */
+export const isUnknown = (error: unknown) => error instanceof Problem && error.code === 'outcome_unknown'
 
 // refused converts an error response to a Problem. The server words it for the portal, which it knows by its header.
 const refused = async (answer: Response) => {
@@ -78,6 +85,12 @@ const retryAfter = (answer: Response) => {
   return answer.status === 503 && seconds > 0 && seconds <= 10 ? seconds : 0
 }
 
+/** changesNothing reports whether a request only reads, as previews and dry runs do too. */
+const changesNothing = (method: string, path: string) =>
+  method === 'GET' || /[?&]dry_run=true(&|$)/.test(path) || (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
+
+const noAnswer = (reads: boolean) => new Problem(0, reads ? 'unreachable' : 'outcome_unknown', '')
+
 /**
  * send requests a path under this tenant or another prefix. It retries once if the access token has expired. A read or a dry run
  * is also repeated when a busy node asks for that.
@@ -89,20 +102,21 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
       credentials: 'same-origin',
       headers: { Accept: 'application/json', 'Accept-Language': document.documentElement.lang, 'X-Keyraft-Portal': '1', ...init.headers },
     })
+  const reads = changesNothing(init.method ?? 'GET', path)
   let answer: Response
   try {
     answer = await ask()
     if (answer.status === 401 && path !== '/portal/session' && !tooLongAgo(answer) && (await renew())) answer = await ask()
-    const changesNothing = (init.method ?? 'GET') === 'GET' || /[?&]dry_run=true(&|$)/.test(path)
-    for (let retries = 0; changesNothing && retries < maxRetries && retryAfter(answer); retries++) {
+    for (let retries = 0; reads && retries < maxRetries && retryAfter(answer); retries++) {
       const seconds = retryAfter(answer)
       await new Promise((resume) => setTimeout(resume, seconds * 1000))
       answer = await ask()
     }
   } catch (e) {
     if (e instanceof DOMException && e.name === 'AbortError') throw e
-    throw new Problem(0, 'unreachable', '')
+    throw noAnswer(reads)
   }
+  if (!reads && answer.status >= 500 && !answer.headers.get('Content-Type')?.includes('json')) throw noAnswer(reads) // a proxy gave up
   if (!answer.ok) {
     if (answer.status === 401 && !tooLongAgo(answer)) ended()
     throw await refused(answer)
@@ -151,40 +165,66 @@ let askToDiscard: ((refusal: Problem) => Promise<void>) | undefined
 /** onDiscard registers a callback that runs before a write discards a developer's draft, and can stop it by throwing. */
 export const onDiscard = (ask: typeof askToDiscard) => void (askToDiscard = ask)
 
+/** unsettled holds the headers of the writes that may have happened, by request. A repeat sends them again, and so happens once. */
+const unsettled = new Map<string, Record<string, string>>()
+/** forgetWrites ends an intent: the same request is a new write from now on. */
+export const forgetWrites = () => unsettled.clear()
+
 /** call sends an API request. It throws a Problem on failure. */
 export const call = async <P extends keyof paths, M extends Method>(
   method: M,
   path: P,
   o: Options<Operation<P, M>> = {},
 ): Promise<Answer<Operation<P, M>>> => {
-  if (method !== 'get') await review?.(method, path, o as Parameters<Review>[2])
   const params = (o.path ?? {}) as Record<string, string>
   const at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => segmentOf(params[name] ?? ''))
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries((o.query ?? {}) as Record<string, unknown>)) {
     if (value !== undefined && value !== '' && value !== null) query.set(name, String(value))
   }
-  const headers: Record<string, string> = {}
-  if (o.body !== undefined) headers['Content-Type'] = method === 'patch' ? 'application/merge-patch+json' : 'application/json'
-  if (o.match) headers['If-Match'] = o.match
-  const attempt = () => {
-    if (method === 'post') headers['Idempotency-Key'] = crypto.randomUUID()
-    return send(query.size ? `${at}?${query}` : at, {
-      method: method.toUpperCase(),
-      headers,
-      body: o.body === undefined ? undefined : JSON.stringify(o.body),
-      signal: o.signal,
-    })
+  const target = () => (query.size ? `${at}?${query}` : at)
+  const init = { method: method.toUpperCase(), body: JSON.stringify(o.body), signal: o.signal }
+  const reads = changesNothing(init.method, target())
+  const request = `${method} ${at} ${init.body}`
+
+  const prepare = async () => {
+    const headers: Record<string, string> = reads ? {} : { 'Idempotency-Key': crypto.randomUUID() }
+    if (init.body) headers['Content-Type'] = method === 'patch' ? 'application/merge-patch+json' : 'application/json'
+    let match = o.match
+    if (o.seen && !reads) {
+      const stored = await send(at)
+      o.seen((await stored.json()) as never)
+      match = stored.headers.get('ETag')?.replace(/^W\//, '') // a proxy that compresses makes it weak
+    }
+    return match ? { ...headers, 'If-Match': match } : headers
   }
-  const answer = await attempt().catch(async (e: unknown) => {
-    if (!(e instanceof Problem) || e.code !== 'discards_draft' || !askToDiscard) throw e
-    if (!query.has('dry_run')) await askToDiscard(e)
-    query.set('discard_draft', 'true')
-    return attempt()
-  })
-  return (answer.status === 204 || !answer.headers.get('Content-Type')?.includes('json') ? undefined : await answer.json()) as Answer<
-    Operation<P, M>
-  >
+  const repeated = reads ? undefined : unsettled.get(request)
+  let headers = repeated ?? (await prepare())
+  if (!reads && !repeated) {
+    await o.before?.()
+    await review?.(method, path, o as Parameters<Review>[2])
+  }
+
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const answer = await send(target(), { ...init, headers })
+      const isJSON = answer.status !== 204 && answer.headers.get('Content-Type')?.includes('json')
+      const body = isJSON ? await answer.json().catch(() => Promise.reject(noAnswer(reads))) : undefined
+      if (!reads) unsettled.delete(request)
+      return body
+    } catch (e) {
+      if (isUnknown(e)) unsettled.set(request, headers)
+      if (!(e instanceof Problem) || attempt > maxRetries) throw e
+      if (e.code === 'discards_draft' && askToDiscard) {
+        if (!reads) await askToDiscard(e)
+        query.set('discard_draft', 'true')
+      } else if (e.status === 412 && !reads) {
+        unsettled.delete(request)
+        if (!o.seen) throw e
+      } else throw e
+      headers = await prepare()
+    }
+  }
 }
 
 /** collect reads a list until it ends or has given enough items. The server searches in parts, so a page may be empty. */
@@ -213,8 +253,20 @@ const told = async <T>(answer: Response, tell: (event: T) => void) => {
 }
 
 /** stream requests an event stream and passes each event to tell. It throws a Problem on failure. */
-export const stream = async <T>(path: string, tell: (event: T) => void, init: RequestInit = {}) =>
+const stream = async <T>(path: string, tell: (event: T) => void, init: RequestInit = {}) =>
   told(await send(path, { ...init, headers: { Accept: 'text/event-stream', ...init.headers } }), tell)
+
+/** streamWrite posts a write that reports its progress as events, such as a revocation. */
+export const streamWrite = async <T>(path: string, body: object, tell: (event: T) => void) => {
+  const init = { method: 'POST', body: JSON.stringify(body) }
+  const request = `post ${path} ${init.body}`
+  const headers = unsettled.get(request) ?? { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }
+  unsettled.set(request, headers)
+  await stream(`${path}?wait=gateways&timeout=10s`, tell, { ...init, headers }).catch((e) =>
+    Promise.reject(e instanceof Problem ? e : noAnswer(false)),
+  )
+  unsettled.delete(request)
+}
 
 // others lists the nodes that the Content Security Policy allows this page to call if its own node fails.
 const others = meta('nodes')
@@ -266,7 +318,7 @@ export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) 
         pass = (await call('post', '/admin/v1/cluster/passes', { signal: until })).pass
         await stream('/admin/v1/cluster/metrics', heard, { signal: until })
       }
-      if (!events) throw new Problem(0, 'unreachable', '')
+      if (!events) throw noAnswer(true)
     } catch {
       at = next
       if (++failed >= places.length && !signal.aborted) {

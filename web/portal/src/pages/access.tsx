@@ -1,18 +1,22 @@
-import { Badge, Button, Checkbox, Stack, TagsInput, Textarea, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
+import { Badge, Button, Checkbox, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Route, Switch as Routes } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
+import { useAct, type Sure } from '../parts/act'
 import { RulesInput, rulesOf, rulesToRows } from '../parts/claim-rules'
-import { sure, useForm } from '../parts/form'
+import { Dialog } from '../parts/dialog'
+import { useEdit } from '../parts/form'
+import { fewRows, Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Dialog, fewRows, Listing, Page, Section, Submit, useAct, type Back } from '../parts/parts'
+import { Page, Section, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { Delete, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
 import { findAudiences } from '../parts/references'
 import { useOwns, useRights } from '../parts/session'
+import { Form, Submit } from '../parts/submit'
 import { Uses } from '../parts/uses'
 import { moment, useText } from '../text/text'
 
@@ -44,7 +48,7 @@ const All = () => {
       {t(`access.new_${kind}`)}
     </Button>
   )
-  const Form = making && { scope: Scope, role: Role, group: Group }[making]
+  const New = making && { scope: Scope, role: Role, group: Group }[making]
   return (
     <Page title={t('access.title')} intro={t('access.intro')}>
       <Section title={t('access.scopes')} actions={add('scope')}>
@@ -97,9 +101,9 @@ const All = () => {
           />
         </Section>
       )}
-      {Form && (
+      {New && (
         <Dialog opened title={t(`access.new_${making}`)} onClose={shut}>
-          <Form done={shut} />
+          <New done={shut} />
         </Dialog>
       )}
     </Page>
@@ -123,18 +127,15 @@ const OneScope = ({ id }: { id: string }) => {
   const { admin } = useRights()
   const owns = useOwns()
   const path = { id }
-  const scope = useQuery({
-    queryKey: ['scopes', 'one', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/scopes/{id}', { path, signal }),
-  })
+  const scope = useGet(['scopes', 'one', id], '/admin/v1/scopes/{id}', { path })
   const api = scope.data?.api
-  const ofAPI = useQuery({
-    queryKey: ['apis', 'of scope', api],
-    enabled: !admin && Boolean(api),
-    retry: false,
-    queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id: idOf(api!) }, signal }),
-  })
-  if (!scope.isSuccess) return <Unloaded query={scope} title={id} back={back} />
+  const ofAPI = useGet(
+    ['apis', 'of scope', api],
+    '/admin/v1/apis/{id}',
+    { path: { id: idOf(api!) } },
+    { enabled: !admin && Boolean(api), retry: false },
+  )
+  if (!isLoaded(scope)) return <Unloaded query={scope} title={id} back={back} />
   const s = scope.data
   const mayChange = owns(ofAPI.data ?? {}) || ofAPI.isError // its API need not exist yet
   const uses = admin && <Uses of={['uses of scope', id]} ask={(signal) => call('get', '/admin/v1/scopes/{id}/usage', { path, signal })} />
@@ -176,7 +177,7 @@ const OneScope = ({ id }: { id: string }) => {
         mayChange &&
           settingsTab(
             <Section>
-              <Scope now={s} key={JSON.stringify(s)} />
+              <Scope now={s} />
             </Section>,
           ),
       ]}
@@ -188,8 +189,8 @@ const OneRole = ({ id }: { id: string }) => {
   const t = useText()
   const { admin } = useRights()
   const path = { id }
-  const role = useQuery({ queryKey: ['roles', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/roles/{id}', { path, signal }) })
-  if (!role.isSuccess) return <Unloaded query={role} title={id} back={back} />
+  const role = useGet(['roles', 'one', id], '/admin/v1/roles/{id}', { path })
+  if (!isLoaded(role)) return <Unloaded query={role} title={id} back={back} />
   const r = role.data
   return (
     <RecordPage
@@ -219,7 +220,7 @@ const OneRole = ({ id }: { id: string }) => {
         admin &&
           settingsTab(
             <Section>
-              <Role now={r} key={JSON.stringify(r)} />
+              <Role now={r} />
             </Section>,
           ),
       ]}
@@ -230,11 +231,8 @@ const OneRole = ({ id }: { id: string }) => {
 const OneGroup = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const group = useQuery({
-    queryKey: ['groups', 'one', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/groups/{id}', { path, signal }),
-  })
-  if (!group.isSuccess) return <Unloaded query={group} title={id} back={back} />
+  const group = useGet(['groups', 'one', id], '/admin/v1/groups/{id}', { path })
+  if (!isLoaded(group)) return <Unloaded query={group} title={id} back={back} />
   const g = group.data
   return (
     <RecordPage
@@ -257,7 +255,7 @@ const OneGroup = ({ id }: { id: string }) => {
       tabs={[
         settingsTab(
           <Section>
-            <Group now={g} key={JSON.stringify(g)} />
+            <Group now={g} />
           </Section>,
         ),
       ]}
@@ -268,7 +266,7 @@ const OneGroup = ({ id }: { id: string }) => {
 const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => {
   const t = useText()
   const { admin } = useRights()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now?.name ?? '',
     api: now?.api ?? '',
     display_name: now?.display_name ?? '',
@@ -279,120 +277,95 @@ const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => 
     assigned_only: now?.assigned_only ?? false,
     audiences: now?.audiences ?? [],
     claim_rules: rulesToRows(now?.claim_rules),
-  })
+  }))
   const { name, ...rest } = form.values
-  const bodyOf = (v: typeof form.values) => ({ ...v, api: v.api || undefined, claim_rules: rulesOf(t, v.claim_rules) })
+  const bodyOf = (v: typeof form.values) => ({ ...v, api: v.api || undefined, claim_rules: rulesOf(v.claim_rules) })
   const save = useAct(
     async () =>
       now
-        ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: form.patch(bodyOf), asksAlways: true })
+        ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, ...form.edit(bodyOf), asksAlways: true })
         : call('post', '/admin/v1/scopes', { body: bodyOf(form.values) }),
     lists,
     done,
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-        {(admin || !now) && (
-          <Picker
-            of="apis"
-            label={t('access.api')}
-            description={t(admin ? 'access.api_help_admin' : 'access.api_help')}
-            required={!admin}
-            {...form.pick('api')}
-          />
-        )}
-        <TextInput label={t('access.display')} description={t('access.display_help')} {...form.text('display_name')} />
-        <Textarea label={t('common.description')} autosize {...form.text('description')} />
-        <ListPicker
-          of="roles"
-          label={t('access.needs')}
-          placeholder={rest.roles.length ? '' : t('access.everyone')}
-          {...form.pick('roles')}
+    <Form of={form} act={save}>
+      {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
+      {(admin || !now) && (
+        <Picker
+          of="apis"
+          label={t('access.api')}
+          description={t(admin ? 'access.api_help_admin' : 'access.api_help')}
+          required={!admin}
+          {...form.pick('api')}
         />
-        {admin && (
-          <>
-            <ListPicker of="scopes" label={t('access.includes')} {...form.pick('includes')} />
-            <TagsInput label={t('access.claims')} description={t('access.claims_help')} {...form.pick('claims')} />
-            <RulesInput {...form.pick('claim_rules')} />
-            <ListPicker of="catalogue" find={findAudiences} label={t('rules.audiences')} {...form.pick('audiences')} />
-          </>
-        )}
-        <Checkbox
-          label={t('access.assigned_only')}
-          checked={rest.assigned_only}
-          onChange={(e) => form.set('assigned_only', e.currentTarget.checked)}
-        />
-        <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
-      </Stack>
-    </form>
+      )}
+      <TextInput label={t('access.display')} description={t('access.display_help')} {...form.text('display_name')} />
+      <Textarea label={t('common.description')} autosize {...form.text('description')} />
+      <ListPicker
+        of="roles"
+        label={t('access.needs')}
+        placeholder={rest.roles.length ? '' : t('access.everyone')}
+        {...form.pick('roles')}
+      />
+      {admin && (
+        <>
+          <ListPicker of="scopes" label={t('access.includes')} {...form.pick('includes')} />
+          <TagsInput label={t('access.claims')} description={t('access.claims_help')} {...form.pick('claims')} />
+          <RulesInput {...form.pick('claim_rules')} />
+          <ListPicker of="catalogue" find={findAudiences} label={t('rules.audiences')} {...form.pick('audiences')} />
+        </>
+      )}
+      <Checkbox label={t('access.assigned_only')} {...form.flag('assigned_only')} />
+      <Submit label={now ? undefined : t('common.create')} />
+    </Form>
   )
 }
 
 const Role = ({ now, done }: { now?: Schemas['Role']; done?: () => void }) => {
   const t = useText()
-  const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', keycloak_name: now?.keycloak_name ?? '' })
+  const form = useEdit(now, (now) => ({
+    name: now?.name ?? '',
+    description: now?.description ?? '',
+    keycloak_name: now?.keycloak_name ?? '',
+  }))
   const { name } = form.values
   const save = useAct(
     () =>
       now
-        ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, body: form.patch((v) => v) })
+        ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, ...form.edit((v) => v) })
         : call('post', '/admin/v1/roles', { body: form.values }),
     lists,
     done,
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-        <Textarea label={t('common.description')} autosize {...form.text('description')} />
-        <TextInput label={t('rules.keycloak_name')} {...form.text('keycloak_name')} />
-        <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
+      <Textarea label={t('common.description')} autosize {...form.text('description')} />
+      <TextInput label={t('rules.keycloak_name')} {...form.text('keycloak_name')} />
+      <Submit label={now ? undefined : t('common.create')} />
+    </Form>
   )
 }
 
 const Group = ({ now, done }: { now?: Schemas['Group']; done?: () => void }) => {
   const t = useText()
-  const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', roles: now?.roles ?? [] })
+  const form = useEdit(now, (now) => ({ name: now?.name ?? '', description: now?.description ?? '', roles: now?.roles ?? [] }))
   const { name } = form.values
   const save = useAct(
-    (query: ReturnType<typeof sure>) =>
+    (query: Sure) =>
       now
-        ? call('patch', '/admin/v1/groups/{id}', { path: { id: idOf(name) }, query, body: form.patch((v) => v) })
+        ? call('patch', '/admin/v1/groups/{id}', { path: { id: idOf(name) }, query, ...form.edit((v) => v) })
         : call('post', '/admin/v1/groups', { body: form.values }),
     lists,
     done,
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(sure(save.error), { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-        <Textarea label={t('common.description')} autosize {...form.text('description')} />
-        <ListPicker of="roles" label={t('access.gives')} {...form.pick('roles')} />
-        <Submit
-          error={form.rest}
-          busy={save.isPending}
-          label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : now ? undefined : t('common.create')}
-        />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
+      <Textarea label={t('common.description')} autosize {...form.text('description')} />
+      <ListPicker of="roles" label={t('access.gives')} {...form.pick('roles')} />
+      <Submit label={now ? undefined : t('common.create')} />
+    </Form>
   )
 }

@@ -1,14 +1,20 @@
-import { Alert, Anchor, Button, Group, Stack, Text, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
+import { Alert, Anchor, Button, Group, Text, TextInput } from '@mantine/core'
 import { useEffect, useRef, useState, type ReactNode } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call, stream } from '../api/client'
+import { call, streamWrite } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { useForm } from '../parts/form'
-import { Dialog, Failure, fewRows, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { useAct } from '../parts/act'
+import { Dialog, Once } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { useEdit, useForm } from '../parts/form'
+import { fewRows, Listing, Rows } from '../parts/listing'
+import { idOf } from '../parts/mapping'
+import { Page, Section, State, type Back } from '../parts/parts'
 import { Picker, ScopesPicker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
 import { Delete, RecordPage, Ref, RevokeThese, settingsTab, Unloaded } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { localTime, secondsOf } from '../parts/time'
 import { Warnings } from '../parts/warnings'
 import { useWork } from '../parts/work'
@@ -20,15 +26,6 @@ type Revocation = components['schemas']['Revocation']
 
 const lists = ['agents', 'clients'] as const
 const back: Back = { to: '/agents', label: 'agents.title' }
-
-/** segment returns an ID as a path segment. An ID can be a URL, which a path must hold as ~ and base64url. */
-const segment = (id: string) =>
-  /^\w[\w-]*$/.test(id)
-    ? id
-    : `~${btoa(String.fromCharCode(...new TextEncoder().encode(id)))
-        .replace(/\+/g, '-')
-        .replace(/\//g, '_')
-        .replace(/=+$/, '')}`
 
 /** Agents shows what each agent may do and did last, and stops agents, people and trees of tokens. */
 const Agents = () => (
@@ -45,12 +42,7 @@ export default Agents
 const useStop = () => {
   const work = useWork(
     'stop',
-    ({ path, body }: { path: string; body: object }, tell: (r: Revocation) => void) =>
-      stream(`${path}?wait=gateways&timeout=10s`, tell, {
-        method: 'POST',
-        headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() },
-        body: JSON.stringify(body),
-      }),
+    ({ path, body }: { path: string; body: object }, tell: (r: Revocation) => void) => streamWrite(path, body, tell),
     [...lists, 'gateways'],
   )
   const shown = useRef<HTMLDivElement>(null)
@@ -62,7 +54,8 @@ const useStop = () => {
   useEffect(() => () => void forget.current(), []) // a receipt on another agent's page would mislead
   return {
     running: work.running,
-    agent: (id: string) => void work.begin({ path: `/admin/v1/agents/${segment(id)}/stop`, body: {} }),
+    forget: work.forget,
+    agent: (id: string) => void work.begin({ path: `/admin/v1/agents/${idOf(id)}/stop`, body: {} }),
     user: (user: string) => void work.begin({ path: '/admin/v1/stops', body: { user } }),
     tree: (root: string) => void work.begin({ path: '/admin/v1/stops', body: { root } }),
     outcome: answered && (
@@ -88,7 +81,7 @@ const Status = ({ of }: { of: Agent }) => {
 }
 
 const Name = ({ of }: { of: Agent }) => (
-  <Anchor component={Link} href={`/agents/${segment(of.id)}`}>
+  <Anchor component={Link} href={`/agents/${idOf(of.id)}`}>
     {of.name}
   </Anchor>
 )
@@ -189,32 +182,25 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   return (
     <>
       <Dialog opened={opened} title={t('agents.new')} onClose={onClose}>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            create.mutate(undefined, { onError: form.setProblem })
-          }}
-        >
-          <Stack>
-            <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
-            <Picker of="users" label={t('agents.owner')} description={t('agents.owner_help')} required {...form.pick('owner')} />
-            <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
-            <TextInput
-              label={t('agents.end')}
-              description={t('agents.end_help')}
-              type="datetime-local"
-              required
-              {...form.text('expires_at')}
-            />
-            <ScopesPicker label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.pick('scope')} />
-            <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-          </Stack>
-        </form>
+        <Form of={form} act={create}>
+          <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
+          <Picker of="users" label={t('agents.owner')} description={t('agents.owner_help')} required {...form.pick('owner')} />
+          <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
+          <TextInput
+            label={t('agents.end')}
+            description={t('agents.end_help')}
+            type="datetime-local"
+            required
+            {...form.text('expires_at')}
+          />
+          <ScopesPicker label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.pick('scope')} />
+          <Submit label={t('common.create')} />
+        </Form>
       </Dialog>
       {made && (
         <Once
           title={made.name}
-          onClose={() => go(`/agents/${segment(made.id)}`)}
+          onClose={() => go(`/agents/${idOf(made.id)}`)}
           values={[
             { label: t('agents.client_id'), value: made.client_id },
             { label: t('agents.secret'), value: made.client_secret ?? '' },
@@ -249,12 +235,8 @@ const Indent = ({ depth, children }: { depth: number; children: ReactNode }) => 
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const stop = useStop()
-  const tree = useQuery({
-    queryKey: ['agents', 'tree', id],
-    refetchInterval: 10_000,
-    queryFn: ({ signal }) => call('get', '/admin/v1/agents/{id}/tree', { path: { id }, signal }),
-  })
-  const resume = useAct(() => call('post', '/admin/v1/agents/{id}/resume', { path: { id } }), lists)
+  const tree = useGet(['agents', 'tree', id], '/admin/v1/agents/{id}/tree', { path: { id } }, { refetchInterval: 10_000 })
+  const resume = useAct(() => call('post', '/admin/v1/agents/{id}/resume', { path: { id } }), lists, stop.forget)
   const agent = tree.data?.agents[0]
   if (!tree.data || !agent) return <Unloaded query={tree} title={t('agents.title')} back={back} />
   const { agents, tokens, all_nodes_answered } = tree.data
@@ -269,16 +251,10 @@ const One = ({ id }: { id: string }) => {
       actions={
         <>
           <RevokeThese of={{ client_id: agent.id }} />
-          {agent.status === 'active' && (
-            <Button color="red" disabled={stop.running} onClick={() => stop.agent(agent.id)}>
-              {t('agents.stop_this')}
-            </Button>
-          )}
-          {agent.status === 'stopped' && (
-            <Button variant="default" loading={resume.isPending} onClick={() => resume.mutate(undefined)}>
-              {t('agents.resume')}
-            </Button>
-          )}
+          {/* It stays, so that no other button moves under the pointer. */}
+          <Button color="red" disabled={stop.running || agent.status !== 'active'} onClick={() => stop.agent(agent.id)}>
+            {t('agents.stop_this')}
+          </Button>
           <Delete
             back={back}
             title={agent.name}
@@ -293,6 +269,13 @@ const One = ({ id }: { id: string }) => {
           <Failure error={resume.error} />
           {agent.warnings && <Warnings of={agent.warnings} />}
           {stop.outcome}
+          {agent.status === 'stopped' && (
+            <Group>
+              <Button variant="default" {...resume.button()}>
+                {t('agents.resume')}
+              </Button>
+            </Group>
+          )}
         </>
       }
       facts={[
@@ -306,13 +289,13 @@ const One = ({ id }: { id: string }) => {
         [
           t('agents.parent'),
           agent.parent && (
-            <Anchor component={Link} inherit href={`/agents/${segment(agent.parent)}`}>
+            <Anchor component={Link} inherit href={`/agents/${idOf(agent.parent)}`}>
               {agent.parent}
             </Anchor>
           ),
         ],
       ]}
-      tabs={[settingsTab(<Terms key={agent.generation} id={id} agent={agent} />)]}
+      tabs={[settingsTab(<Terms id={id} agent={agent} />)]}
     >
       <Section title={t('agents.owner')} intro={t('agents.stop_person_help')}>
         <Group justify="space-between">
@@ -414,32 +397,24 @@ const One = ({ id }: { id: string }) => {
 /** Terms changes the purpose and the end of an agent. The page of its client has the other settings. */
 const Terms = ({ id, agent }: { id: string; agent: Agent }) => {
   const t = useText()
-  const form = useForm({ purpose: agent.purpose, expires_at: localTime(agent.expires_at) })
+  const form = useEdit(agent, (agent) => ({ purpose: agent.purpose, expires_at: localTime(agent.expires_at) }))
   const save = useAct(
-    () =>
-      call('patch', '/admin/v1/agents/{id}', { path: { id }, body: form.patch((v) => ({ ...v, expires_at: secondsOf(v.expires_at) })) }),
+    () => call('patch', '/admin/v1/agents/{id}', { path: { id }, ...form.edit((v) => ({ ...v, expires_at: secondsOf(v.expires_at) })) }),
     lists,
   )
   return (
     <Section title={t('agents.terms')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
-          <TextInput
-            label={t('agents.end')}
-            description={t('agents.end_earlier')}
-            type="datetime-local"
-            required
-            {...form.text('expires_at')}
-          />
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
+        <TextInput
+          label={t('agents.end')}
+          description={t('agents.end_earlier')}
+          type="datetime-local"
+          required
+          {...form.text('expires_at')}
+        />
+        <Submit />
+      </Form>
     </Section>
   )
 }

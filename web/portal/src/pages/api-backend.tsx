@@ -6,20 +6,24 @@ import {
   SimpleGrid,
   Stack,
   Switch,
-  type SwitchProps,
   TagsInput,
-  type TagsInputProps,
   Text,
   TextInput,
+  type SwitchProps,
+  type TagsInputProps,
   type TextInputProps,
 } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
+import { useAct } from '../parts/act'
 import { DurationInput } from '../parts/duration'
-import { numberOf, type useForm } from '../parts/form'
-import { Failure, Rows, Section, useAct } from '../parts/parts'
+import { Failure } from '../parts/failure'
+import type { useForm } from '../parts/form'
+import { Rows } from '../parts/listing'
+import { numberOf } from '../parts/parse'
+import { Section } from '../parts/parts'
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
 import { useText } from '../text/text'
@@ -182,10 +186,7 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   const t = useText()
   const { admin, cluster } = useRights()
   const path = { id }
-  const seen = useQuery({
-    queryKey: ['apis', id, 'confirmation'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}/confirmation', { path, signal }),
-  }).data
+  const seen = useGet(['apis', id, 'confirmation'], '/admin/v1/apis/{id}/confirmation', { path }).data
   const match = `"${seen?.generation}"`
   const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match, body: {} }), ['apis', 'subscriptions'])
   const withdraw = useAct(() => call('delete', '/admin/v1/apis/{id}/draft', { path, match }), ['apis'])
@@ -241,12 +242,12 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
         <Failure error={confirm.error ?? withdraw.error} />
         <Group gap="xs">
           {admin && (
-            <Button size="xs" loading={confirm.isPending} onClick={() => confirm.mutate()}>
+            <Button size="xs" {...confirm.button()}>
               {t('apis.confirm')}
             </Button>
           )}
           {isOwner && seen.has_draft && (
-            <Button size="xs" variant="default" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>
+            <Button size="xs" variant="default" {...withdraw.button()}>
               {t('apis.withdraw')}
             </Button>
           )}

@@ -4,11 +4,15 @@ import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { AccessChanges } from '../parts/access-changes'
+import { useAct } from '../parts/act'
+import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
+import { Rows } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Failure, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { Page, Section } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { useQuestion } from '../parts/question'
+import { ask } from '../parts/question'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 import { apiList } from './api-access'
 
@@ -39,23 +43,25 @@ export const APIImport = () => {
     overwrite: false,
   })
   const settings = JSON.stringify(form.values)
-  const preview = useAct(async (file: File) => {
+  const preview = useAct(async (chosen: unknown) => {
+    const source = chosen instanceof File ? chosen : file
+    if (!source) throw null
     const owner = form.values.name === query.get('name') ? (query.get('owner') ?? undefined) : undefined
     const body: Import = {
       ...form.values,
       owner,
       schemes: Object.fromEntries(form.values.schemes.map(schemeOf)),
-      document: await file.text(),
+      document: await source.text(),
     }
-    return { file, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
+    return { file: source, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])
-  const { ask, dialog } = useQuestion()
   const save = useAct(
-    async (body: Import) => {
+    (body: Import) => {
       const changes = preview.data?.report.access_changes
-      if (changes?.needs_confirmation)
-        await ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
-      return call('post', '/admin/v1/api-imports', { body })
+      const before = async () =>
+        changes?.needs_confirmation &&
+        ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
+      return call('post', '/admin/v1/api-imports', { body, before })
     },
     ['apis', 'scopes', 'roles', 'subscriptions'],
     (report) => go(`/apis/${idOf(report.name)}`),
@@ -65,38 +71,30 @@ export const APIImport = () => {
   return (
     <Page title={t('import.title')} intro={t('import.intro')} back={apiList}>
       <Section>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            if (file) preview.mutate(file)
-          }}
-        >
-          <Stack>
-            <FileInput
-              label={t('import.file')}
-              placeholder={t('common.choose_file')}
-              accept=".json,.yaml,.yml"
-              required
-              value={file}
-              onChange={(chosen) => {
-                setFile(chosen)
-                if (chosen) preview.mutate(chosen)
-              }}
-            />
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
-              <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
-            </SimpleGrid>
-            <Picker of="apis" label={t('apis.succeeds')} description={t('apis.succeeds_help')} {...form.pick('succeeds')} />
-            <TagsInput label={t('apis.audience')} placeholder="https://api.example.com/orders" {...form.pick('audience')} />
-            <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />
-            <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />
-            <Checkbox label={t('import.overwrite')} {...form.flag('overwrite')} />
-            {file && !seen && <Submit error={preview.error} busy={preview.isPending} label={t('import.preview')} />}
-          </Stack>
-        </form>
+        <Form of={form} act={preview}>
+          <FileInput
+            label={t('import.file')}
+            placeholder={t('common.choose_file')}
+            accept=".json,.yaml,.yml"
+            required
+            value={file}
+            onChange={(chosen) => {
+              setFile(chosen)
+              if (chosen) preview.mutate(chosen)
+            }}
+          />
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
+            <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
+          </SimpleGrid>
+          <Picker of="apis" label={t('apis.succeeds')} description={t('apis.succeeds_help')} {...form.pick('succeeds')} />
+          <TagsInput label={t('apis.audience')} placeholder="https://api.example.com/orders" {...form.pick('audience')} />
+          <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />
+          <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />
+          <Checkbox label={t('import.overwrite')} {...form.flag('overwrite')} />
+          {file && !seen && <Submit error={preview.error} label={t('import.preview')} />}
+        </Form>
       </Section>
-      {dialog}
       {seen && (
         <Section title={seen.report.name}>
           <Stack>
@@ -115,9 +113,7 @@ export const APIImport = () => {
             <Failure error={save.error} />
             {seen.report.result !== 'unchanged' && (
               <Group>
-                <Button loading={save.isPending} onClick={() => save.mutate(seen.body)}>
-                  {t('import.confirm')}
-                </Button>
+                <Button {...save.button(seen.body)}>{t('import.confirm')}</Button>
               </Group>
             )}
             {seen.report.changes.length > 0 && (

@@ -1,11 +1,13 @@
-import { Button, Stack, Text, TextInput } from '@mantine/core'
+import { Button, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
+import { Dialog } from '../parts/dialog'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { Dialog, Submit, useAct } from '../parts/parts'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 import { AddressFields } from './api-backend'
 
@@ -73,37 +75,30 @@ const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => 
   )
   return (
     <Dialog opened title={t('apis.new_version')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Text size="sm">{t('apis.new_version_help', { name: of.name })}</Text>
+      <Form of={form} act={save}>
+        <Text size="sm">{t('apis.new_version_help', { name: of.name })}</Text>
+        <TextInput
+          label={t('cluster.version')}
+          placeholder="v2"
+          required
+          data-autofocus
+          {...form.text('version')}
+          onChange={(e) => setVersion(e.currentTarget.value)}
+        />
+        <TextInput label={t('common.name')} required {...form.text('name')} />
+        {isMCP ? (
           <TextInput
-            label={t('cluster.version')}
-            placeholder="v2"
+            label={t('apis.address')}
             required
-            data-autofocus
-            {...form.text('version')}
-            onChange={(e) => setVersion(e.currentTarget.value)}
+            {...form.text('audience')}
+            error={form.errorOf('audience') ?? form.errorOf('context')}
           />
-          <TextInput label={t('common.name')} required {...form.text('name')} />
-          {isMCP ? (
-            <TextInput
-              label={t('apis.address')}
-              required
-              {...form.text('audience')}
-              error={form.errorOf('audience') ?? form.errorOf('context')}
-            />
-          ) : (
-            <TextInput label={t('apis.context')} description={t('apis.new_context_help')} {...form.text('context')} />
-          )}
-          <AddressFields backend={form.text('backend')} sandbox={form.text('sandbox_backend')} />
-          <Submit error={form.rest} busy={save.isPending} label={t('apis.new_version')} />
-        </Stack>
-      </form>
+        ) : (
+          <TextInput label={t('apis.context')} description={t('apis.new_context_help')} {...form.text('context')} />
+        )}
+        <AddressFields backend={form.text('backend')} sandbox={form.text('sandbox_backend')} />
+        <Submit label={t('apis.new_version')} />
+      </Form>
     </Dialog>
   )
 }

@@ -12,25 +12,29 @@ import {
   Text,
   TextInput,
 } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call, Problem } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
+import { useAct } from '../parts/act'
 import { BinLink } from '../parts/bin'
 import { APIUsage, DeletedAPIUsage } from '../parts/calls'
 import { alternativesOf, entryPage } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
 import { Deprecate, DeprecatedBadge, OwnersDeprecationNotice } from '../parts/deprecation'
-import { methods, useForm, words } from '../parts/form'
+import { methods, useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
 import { NextStep } from '../parts/next-step'
-import { Listing, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { wholeOf, words } from '../parts/parse'
+import { Page, Section, State } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { Delete, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { useOwns, useRights } from '../parts/session'
+import { Form, Submit } from '../parts/submit'
 import { TypSelect, type Typ } from '../parts/typ'
 import { WaitingNotice } from '../parts/waiting'
 import { count, useText } from '../text/text'
@@ -40,10 +44,10 @@ import {
   BackendFields,
   backendOf,
   Confirmation,
-  Unconfirmed,
   forwardingBody,
   ForwardingFields,
   forwardingOf,
+  Unconfirmed,
 } from './api-backend'
 import { APIImport } from './api-import'
 import { OriginFields, originsOf } from './api-origins'
@@ -168,12 +172,12 @@ const One = ({ id }: { id: string }) => {
   const { developer } = useRights()
   const owns = useOwns()
   const path = { id }
-  const api = useQuery({ queryKey: ['apis', id], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path, signal }) })
-  if (!api.isSuccess) return <Unloaded query={api} title={id} back={apiList} />
+  const api = useGet(['apis', id], '/admin/v1/apis/{id}', { path })
+  if (!isLoaded(api)) return <Unloaded query={api} title={id} back={apiList} />
   const a = api.data
   const { name } = a
   const isMCP = a.kind === 'mcp'
-  const version = JSON.stringify(a)
+
   const scopes = [...new Set([...(a.scopes ?? []), ...(a.operations ?? []).flatMap((r) => r.scope_sets?.flat() ?? r.scopes ?? [])])]
   return (
     <RecordPage
@@ -271,7 +275,7 @@ const One = ({ id }: { id: string }) => {
           label: 'apis.operations',
           content: (
             <>
-              <Edit now={a} part="operations" key={version} />
+              <Edit now={a} part="operations" />
               {owns(a) && (
                 <NextStep
                   text={t('import.intro')}
@@ -282,8 +286,8 @@ const One = ({ id }: { id: string }) => {
             </>
           ),
         },
-        !isMCP && { id: 'access', label: 'catalogue.access', content: <Edit now={a} part="access" key={version} /> },
-        settingsTab(isMCP ? <MCPForm now={a} key={version} /> : <Edit now={a} part="settings" key={version} />),
+        !isMCP && { id: 'access', label: 'catalogue.access', content: <Edit now={a} part="access" /> },
+        settingsTab(isMCP ? <MCPForm now={a} /> : <Edit now={a} part="settings" />),
       ]}
     >
       {owns(a) && <WaitingNotice api={name} />}
@@ -323,7 +327,20 @@ const ratePeriods = ['second', 'minute', 'hour'] as const
 
 const rateOf = (rate?: Rate) => ({ limit: String(rate?.limit ?? ''), per: rate?.per ?? 'minute' })
 const rateBody = (r: ReturnType<typeof rateOf> & { public: boolean }) =>
-  r.public && r.limit ? { limit: Number(r.limit), per: r.per } : undefined
+  r.public && r.limit ? { limit: wholeOf('operations', r.limit)!, per: r.per } : undefined
+
+const rowOf = (r: NonNullable<API['operations']>[number]) => ({
+  method: r.method || '*',
+  path: r.path ?? '',
+  scopes: alternativesOf(r).join(' '),
+  public: r.public ?? false,
+  closed: r.closed ?? false,
+  users_only: r.users_only ?? false,
+  websocket: r.websocket ?? false,
+  without_slash: r.without_slash ?? false,
+  beyond_budget: r.beyond_budget ?? false,
+  ...rateOf(r.rate_per_address),
+})
 
 type Part = 'operations' | 'access' | 'settings'
 
@@ -343,7 +360,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const t = useText()
   const [, go] = useLocation()
   const isOwner = useOwns()(now) || !exists
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     ...accessOf(now),
     access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name,
@@ -353,18 +370,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     all: typeof now.key_managers === 'string',
     key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
     audience: now.audience ?? [],
-    operations: (now.operations ?? []).map((r) => ({
-      method: r.method || '*',
-      path: r.path ?? '',
-      scopes: alternativesOf(r).join(' '),
-      public: r.public ?? false,
-      closed: r.closed ?? false,
-      users_only: r.users_only ?? false,
-      websocket: r.websocket ?? false,
-      without_slash: r.without_slash ?? false,
-      beyond_budget: r.beyond_budget ?? false,
-      ...rateOf(r.rate_per_address),
-    })),
+    operations: (now.operations ?? []).map(rowOf),
     ...originsOf(now),
     ...backendOf(now),
     api_keys: now.api_keys ?? true,
@@ -375,13 +381,16 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     backend: now.backend ?? '',
     sandbox_backend: now.sandbox_backend ?? '',
     ...forwardingOf(now),
-  })
+  }))
   const v = form.values
   const operation = (i: number, change: Partial<(typeof v.operations)[number]>) =>
-    form.set(
-      'operations',
-      v.operations.map((r, at) => (at === i ? { ...r, ...change } : r)),
-    )
+    form.set('operations', v.operations.with(i, { ...v.operations[i], ...change }))
+  const box = (i: number, name: 'public' | 'closed' | 'users_only' | 'beyond_budget' | 'without_slash' | 'websocket', also = {}) => ({
+    label: t(`apis.${name}`),
+    checked: v.operations[i][name],
+    onChange: () => operation(i, { [name]: !v.operations[i][name], ...also }),
+    pb: 8,
+  })
   const [search, setSearch] = useState('')
   const [edited, setEdited] = useState<number>() // it stays visible while its path changes
   const rows = v.operations.map((r, i) => ({ r, i }))
@@ -392,21 +401,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const add = () => {
     setAdded(v.operations.length)
     setEdited(v.operations.length)
-    form.set('operations', [
-      ...v.operations,
-      {
-        method: 'GET',
-        path: v.operations.length ? '' : '/*',
-        scopes: '',
-        public: false,
-        closed: false,
-        users_only: false,
-        websocket: false,
-        without_slash: false,
-        beyond_budget: false,
-        ...rateOf(),
-      },
-    ])
+    form.set('operations', [...v.operations, rowOf({ method: 'GET', path: v.operations.length ? '' : '/*' })])
   }
   const bodyOf = (v: typeof form.values) => ({
     name: v.name,
@@ -441,7 +436,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const save = useAct(
     async () => {
       if (!exists) return call('post', '/admin/v1/apis', { body: bodyOf(v) })
-      return call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf), asksAlways: true })
+      return call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, ...form.edit(bodyOf), asksAlways: true })
     },
     lists,
     () => exists || go(`/apis/${idOf(v.name)}`),
@@ -463,12 +458,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     form.set('sandbox_backend', url)
   }
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
+    <Form of={form} act={save}>
       <OwnerOnly isOwner={isOwner}>
         {shows('settings') && (
           <>
@@ -551,49 +541,16 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                       onChange={(scopes) => operation(i, { scopes })}
                       style={{ flex: 1, minWidth: 160 }}
                     />
-                    <Checkbox
-                      label={t('apis.public')}
-                      checked={r.public}
-                      onChange={(e) => operation(i, { public: e.currentTarget.checked, closed: false })}
-                      pb={8}
-                    />
-                    <Checkbox
-                      label={t('apis.closed')}
-                      checked={r.closed}
-                      onChange={(e) => operation(i, { closed: e.currentTarget.checked, public: false })}
-                      pb={8}
-                    />
-                    <Checkbox
-                      label={t('apis.users_only')}
-                      disabled={r.public || r.closed}
-                      checked={r.users_only && !r.public && !r.closed}
-                      onChange={(e) => operation(i, { users_only: e.currentTarget.checked })}
-                      pb={8}
-                    />
+                    <Checkbox {...box(i, 'public', { closed: false })} />
+                    <Checkbox {...box(i, 'closed', { public: false })} />
+                    <Checkbox {...box(i, 'users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} />
                     {(r.beyond_budget || (Boolean(now.plans?.length) && r.method !== 'GET' && !r.closed)) && (
-                      <Checkbox
-                        label={t('apis.beyond_budget')}
-                        checked={r.beyond_budget}
-                        onChange={(e) => operation(i, { beyond_budget: e.currentTarget.checked })}
-                        pb={8}
-                      />
+                      <Checkbox {...box(i, 'beyond_budget')} />
                     )}
-                    {r.path === '/' && (
-                      <Checkbox
-                        label={t('apis.without_slash')}
-                        checked={r.without_slash}
-                        onChange={(e) => operation(i, { without_slash: e.currentTarget.checked })}
-                        pb={8}
-                      />
-                    )}
+                    {r.path === '/' && <Checkbox {...box(i, 'without_slash')} />}
                     {r.public && (
                       <>
-                        <Checkbox
-                          label={t('apis.websocket')}
-                          checked={r.websocket}
-                          onChange={(e) => operation(i, { websocket: e.currentTarget.checked })}
-                          pb={8}
-                        />
+                        <Checkbox {...box(i, 'websocket')} />
                         <TextInput
                           label={t('apis.rate')}
                           type="number"
@@ -613,12 +570,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                     <CloseButton
                       size="lg"
                       aria-label={`${t('common.delete')}: ${r.method} ${r.path}`}
-                      onClick={() =>
-                        form.set(
-                          'operations',
-                          v.operations.filter((_, at) => at !== i),
-                        )
-                      }
+                      onClick={() => form.set('operations', v.operations.toSpliced(i, 1))}
                     />
                   </Group>
                 ))}
@@ -645,11 +597,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                 <Checkbox label={t('apis.all')} {...form.flag('all')} />
                 {!v.all && <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />}
                 <TagsInput label={t('apis.audience')} description={t('apis.audience_help')} {...form.pick('audience')} />
-                <TypSelect
-                  value={v.access_token_typ}
-                  onChange={(typ) => form.set('access_token_typ', typ)}
-                  error={form.errorOf('access_token_typ')}
-                />
+                <TypSelect {...form.pick('access_token_typ')} />
               </Stack>
             </Section>
           </>
@@ -677,8 +625,8 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
             />
           </>
         )}
-        {isOwner && <Submit error={form.rest ?? (isElsewhere && save.error)} busy={save.isPending} />}
+        {isOwner && <Submit error={isElsewhere && save.error} />}
       </OwnerOnly>
-    </form>
+    </Form>
   )
 }

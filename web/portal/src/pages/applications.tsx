@@ -17,42 +17,34 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
-import { BinLink } from '../parts/bin'
+import { useAct } from '../parts/act'
 import { APIKeys, NewAPIKey, useAPIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
-import { ApplicationUsage } from '../parts/calls'
+import { BinLink } from '../parts/bin'
 import { Callbacks, written } from '../parts/callbacks'
+import { ApplicationUsage } from '../parts/calls'
 import { WouldPass } from '../parts/carried'
 import { adoptAudience, keyPage, scopesForKey, useCatalogueScopes, useEntry, type EntryPage } from '../parts/catalogue'
+import { Danger, Dialog, Once } from '../parts/dialog'
 import { Addresses, Examples, firstRequest, forExamples, serverOf, useOwnServer } from '../parts/examples'
+import { Failure } from '../parts/failure'
 import { FewFields, type Values } from '../parts/fields'
-import { useForm } from '../parts/form'
+import { useEdit, useForm } from '../parts/form'
 import { KnownSecrets } from '../parts/known-secrets'
+import { Listing, Rows } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
 import { ConnectGatewayNext, useGatewayStep } from '../parts/next-step'
-import {
-  Copyable,
-  Danger,
-  Dialog,
-  Empty,
-  Failure,
-  Listing,
-  Once,
-  Page,
-  Rows,
-  Section,
-  State,
-  Submit,
-  useAct,
-  type Back,
-} from '../parts/parts'
+import { Copyable, Empty, Page, Section, State, type Back } from '../parts/parts'
 import { Picker } from '../parts/picker'
+import { askToEndSecret } from '../parts/question'
 import { Receipt } from '../parts/receipt'
-import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Unloaded, Toggle } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
+import { Form, Submit } from '../parts/submit'
 import { ApplicationSubscriptions, type Subscription } from '../parts/subscriptions'
 import { Warnings } from '../parts/warnings'
 import { keyWork, useWork } from '../parts/work'
@@ -117,10 +109,7 @@ const All = () => {
 /** Suspended lists any applications that wait for somebody to take them over. */
 const Suspended = () => {
   const t = useText()
-  const list = useQuery({
-    queryKey: ['applications', 'suspended'],
-    queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { suspended: true, limit: 50 }, signal }),
-  })
+  const list = useGet(['applications', 'suspended'], '/devportal/v1/applications', { query: { suspended: true, limit: 50 } })
   const ownerless = list.data?.items.filter((a) => a.enabled !== false)
   if (!ownerless?.length) return null
   return (
@@ -153,30 +142,23 @@ const New = ({ onClose, done }: { onClose: () => void; done: (a: Application) =>
   const save = useAct(() => call('post', '/devportal/v1/applications', { body: form.values }), lists, done)
   return (
     <Dialog opened title={t('apps.new')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
-          <Textarea label={t('common.description')} autosize {...form.text('description')} />
-          <Submit error={form.rest} busy={save.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
+        <Textarea label={t('common.description')} autosize {...form.text('description')} />
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }
 
 // The server's search lists a key manager first if its name matches exactly.
 const useManagers = (id: string, search = '') =>
-  useQuery({
-    queryKey: ['applications', id, 'managers', search],
-    placeholderData: keepPreviousData,
-    queryFn: ({ signal }) =>
-      call('get', '/devportal/v1/applications/{id}/key-managers', { path: { id }, query: { search: search || undefined }, signal }),
-  })
+  useGet(
+    ['applications', id, 'managers', search],
+    '/devportal/v1/applications/{id}/key-managers',
+    { path: { id }, query: { search: search || undefined } },
+    { placeholderData: keepPreviousData },
+  )
 type Manager = NonNullable<ReturnType<typeof useManagers>['data']>['items'][number]
 const useKeys = (id: string) =>
   useQuery({
@@ -188,7 +170,7 @@ const useApplication = (id: string) => useQuery({ queryKey: ['applications', id]
 
 const One = ({ id }: { id: string }) => {
   const application = useApplication(id)
-  if (!application.isSuccess) return <Unloaded query={application} title={id} back={back} />
+  if (!isLoaded(application)) return <Unloaded query={application} title={id} back={back} />
   return application.data.owner_tenant ? <Theirs a={application.data} /> : <Ours a={application.data} />
 }
 
@@ -206,11 +188,7 @@ const Theirs = ({ a }: { a: Application }) => {
       state={<State on={isActive} yes={t('apps.share.active')} no={t(`apps.share.${a.share ?? 'offered'}`)} />}
       actions={
         <>
-          {!isActive && (
-            <Button loading={accept.isPending} onClick={() => accept.mutate()}>
-              {t('apps.accept')}
-            </Button>
-          )}
+          {!isActive && <Button {...accept.button()}>{t('apps.accept')}</Button>}
           {isActive && <RevokeThese of={{ application: a.id }} />}
           {a.share !== 'ended' && (
             <Danger
@@ -368,7 +346,7 @@ const Ours = ({ a }: { a: Application }) => {
         { id: 'api-keys', label: 'api_keys.title', content: <APIKeys id={id} /> },
         { id: 'usage', label: 'calls.title', content: <ApplicationUsage id={id} /> },
         (admin || Boolean(a.shares?.length)) && { id: 'sharing', label: 'apps.sharing', content: <Sharing a={a} /> }, // only an administrator can create the first share
-        settingsTab(<ApplicationSettings now={a} key={a.generation} />),
+        settingsTab(<ApplicationSettings now={a} />),
       ]}
     >
       <ApplicationSubscriptions id={id} getKey={getKey} />
@@ -469,7 +447,7 @@ const Sharing = ({ a }: { a: Application }) => {
                   s.state !== 'ended'
                     ? end(t('apps.end_share'), s.tenant, (tenants) => tenants.filter((x) => x !== s.tenant), true)
                     : admin && (
-                        <Button size="compact-sm" variant="subtle" loading={again.isPending} onClick={() => again.mutate(s.tenant)}>
+                        <Button size="compact-sm" variant="subtle" {...again.button(s.tenant)}>
                           {t('apps.share_again')}
                         </Button>
                       ),
@@ -490,24 +468,17 @@ const Offer = ({ a, onClose }: { a: Application; onClose: () => void }) => {
   const save = useAct(() => offer(a, form.values.tenants.trim()), lists, onClose)
   return (
     <Dialog opened title={t('apps.share')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Picker
-            of="tenants"
-            label={t('apps.tenant')}
-            description={t('apps.tenant_help')}
-            required
-            data-autofocus
-            {...form.pick('tenants')}
-          />
-          <Submit error={form.rest} busy={save.isPending} label={t('apps.share')} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <Picker
+          of="tenants"
+          label={t('apps.tenant')}
+          description={t('apps.tenant_help')}
+          required
+          data-autofocus
+          {...form.pick('tenants')}
+        />
+        <Submit label={t('apps.share')} />
+      </Form>
     </Dialog>
   )
 }
@@ -582,7 +553,7 @@ const NotReady = ({ of: k, path }: { of: ApplicationKey; path?: KeyPath }) => {
         )}
         <Failure error={prepare.error} />
         {canRetry && path && (
-          <Button size="xs" loading={prepare.isPending} onClick={() => prepare.mutate(path)}>
+          <Button size="xs" {...prepare.button(path)}>
             {t('apps.again')}
           </Button>
         )}
@@ -674,14 +645,23 @@ type KeyMembers = {
   additional_properties: Values
 }
 
+const membersOf = (k: ApplicationKey): KeyMembers => ({
+  key_manager: k.key_manager,
+  key_type: k.key_type,
+  grant_types: k.grant_types,
+  redirect_uris: k.redirect_uris,
+  scopes: k.scopes,
+  additional_properties: k.additional_properties,
+})
+
 /** byBrowser reports whether a key uses a browser-based grant, which needs a callback URL. */
 const byBrowser = (k: KeyMembers) => k.grant_types.some((g) => g === 'authorization_code' || g === 'implicit')
 const keyOf = (k: KeyMembers) => ({ ...k, redirect_uris: byBrowser(k) ? written(k.redirect_uris) : [] })
-const useKeyForm = (id: string, initial: KeyMembers) =>
-  useForm(initial, (v, signal) => call('post', '/devportal/v1/applications/{id}/keys/preview', { path: { id }, body: keyOf(v), signal }))
+const previewKey = (id: string) => (v: KeyMembers, signal: AbortSignal) =>
+  call('post', '/devportal/v1/applications/{id}/keys/preview', { path: { id }, body: keyOf(v), signal })
 
 /** KeyFields renders the form fields that are used both to create and to edit a key. */
-const KeyFields = ({ form, manager }: { form: ReturnType<typeof useKeyForm>; manager: Manager }) => {
+const KeyFields = ({ form, manager }: { form: ReturnType<typeof useForm<KeyMembers>>; manager: Manager }) => {
   const t = useText()
   const v = form.values
   return (
@@ -715,7 +695,7 @@ const KeyFields = ({ form, manager }: { form: ReturnType<typeof useKeyForm>; man
 const registers = (m: Manager) => m.registration
 const maps = (m: Manager) => m.out_of_band
 
-type Making = { running: boolean; run: (k: KeyBody) => Promise<void> }
+type Making = { run: (k: KeyBody) => Promise<void> }
 type NewKeyProps = { id: string; api?: EntryPage; type?: KeyMembers['key_type']; first: Manager[]; onClose: () => void; making: Making }
 const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKeyProps) => {
   const t = useText()
@@ -724,14 +704,17 @@ const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKey
   const fitting = first.filter(fits)
   const scopes = scopesForKey(api)
   const [manager, setManager] = useState(fitting.find((m) => m.type === builtIn) ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
-  const form = useKeyForm(id, {
-    key_manager: manager?.name ?? '',
-    key_type: type,
-    grant_types: ['client_credentials'],
-    redirect_uris: [],
-    scopes,
-    additional_properties: {},
-  })
+  const form = useForm<KeyMembers>(
+    {
+      key_manager: manager?.name ?? '',
+      key_type: type,
+      grant_types: ['client_credentials'],
+      redirect_uris: [],
+      scopes,
+      additional_properties: {},
+    },
+    previewKey(id),
+  )
   const v = form.values
   const create = useAct(
     async () => {
@@ -762,39 +745,26 @@ const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKey
       {!manager ? (
         <Text>{t('apps.no_manager')}</Text>
       ) : (
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            create.mutate(undefined, { onError: form.setProblem })
-          }}
-        >
-          <Stack>
-            <ManagerChoice
-              id={id}
-              good={fitting.length ? fits : registers}
-              value={manager}
-              choose={(m) => {
-                setManager(m)
-                form.setValues({ ...v, key_manager: m.name, additional_properties: {} })
-              }}
-              error={form.errorOf('key_manager')}
-            />
-            <Limits of={manager} />
-            <NativeSelect
-              label={t('apps.for')}
-              data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))}
-              value={v.key_type}
-              onChange={(e) => form.set('key_type', e.currentTarget.value as 'SANDBOX')}
-              error={form.errorOf('key_type')}
-            />
-            <KeyFields form={form} manager={manager} />
-            <Submit
-              error={form.errorOf('additional_properties') ? create.error : form.rest}
-              busy={making.running || create.isPending}
-              label={t('apps.new_key')}
-            />
-          </Stack>
-        </form>
+        <Form outlasts of={form} act={create}>
+          <ManagerChoice
+            id={id}
+            good={fitting.length ? fits : registers}
+            value={manager}
+            choose={(m) => {
+              setManager(m)
+              form.setValues({ ...v, key_manager: m.name, additional_properties: {} })
+            }}
+            error={form.errorOf('key_manager')}
+          />
+          <Limits of={manager} />
+          <NativeSelect
+            label={t('apps.for')}
+            data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))}
+            {...form.text('key_type')}
+          />
+          <KeyFields form={form} manager={manager} />
+          <Submit error={form.errorOf('additional_properties') && create.error} label={t('apps.new_key')} />
+        </Form>
       )}
     </Dialog>
   )
@@ -821,35 +791,27 @@ const MapKey = ({ id, first, onClose }: { id: string; first: Manager[]; onClose:
   )
   return (
     <Dialog opened title={t('apps.map')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Text size="sm">{t('apps.map_help')}</Text>
-          <ManagerChoice
-            id={id}
-            good={maps}
-            value={manager}
-            choose={(m) => {
-              setManager(m)
-              form.set('key_manager', m.name)
-            }}
-            error={form.errorOf('key_manager')}
-          />
-          <NativeSelect
-            label={t('apps.for')}
-            data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))}
-            value={v.key_type}
-            onChange={(e) => form.set('key_type', e.currentTarget.value as 'SANDBOX')}
-          />
-          <TextInput label={t('apps.consumer_key')} required {...form.text('consumer_key')} />
-          <PasswordInput label={t('apps.consumer_secret')} autoComplete="off" {...form.text('consumer_secret')} />
-          <Submit error={form.rest} busy={create.isPending} label={t('apps.map')} />
-        </Stack>
-      </form>
+      <Form of={form} act={create}>
+        <Text size="sm">{t('apps.map_help')}</Text>
+        <ManagerChoice
+          id={id}
+          good={maps}
+          value={manager}
+          choose={(m) => {
+            setManager(m)
+            form.set('key_manager', m.name)
+          }}
+          error={form.errorOf('key_manager')}
+        />
+        <NativeSelect
+          label={t('apps.for')}
+          data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))}
+          {...form.text('key_type')}
+        />
+        <TextInput label={t('apps.consumer_key')} required {...form.text('consumer_key')} />
+        <PasswordInput label={t('apps.consumer_secret')} autoComplete="off" {...form.text('consumer_secret')} />
+        <Submit label={t('apps.map')} />
+      </Form>
     </Dialog>
   )
 }
@@ -868,25 +830,9 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
     async (ask: () => Promise<Made>, tell: (made: Made) => void) => tell(await ask()),
     lists,
   )
-  const key = useQuery({
-    queryKey: ['applications', id, 'keys', keyId],
-    queryFn: ({ signal }) => call('get', '/devportal/v1/applications/{id}/keys/{key}', { path, signal }),
-  })
+  const key = useGet(['applications', id, 'keys', keyId], '/devportal/v1/applications/{id}/keys/{key}', { path })
   const managers = useManagers(id, key.data?.key_manager)
-  const again = useAct(
-    (k: ApplicationKey) =>
-      renewing.run(() =>
-        register(id, {
-          key_manager: k.key_manager,
-          key_type: k.key_type,
-          grant_types: k.grant_types,
-          redirect_uris: k.redirect_uris,
-          scopes: k.scopes,
-          additional_properties: k.additional_properties,
-        }),
-      ),
-    [],
-  )
+  const again = useAct((k: ApplicationKey) => renewing.run(() => register(id, membersOf(k))), [])
   const trial = useAct(
     () => call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { scopes: key.data?.subscribed_scopes } }),
     [],
@@ -894,7 +840,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const manager = managers.data?.items.find((m) => m.name === key.data?.key_manager)
   const server = useServer(manager)
   const toApplication: Back = { ...back, to: at(id), name: application?.name }
-  if (!key.isSuccess) return <Unloaded query={key} title={keyId} back={toApplication} />
+  if (!isLoaded(key)) return <Unloaded query={key} title={keyId} back={toApplication} />
   const k = key.data
   // While the dialog shows a new secret, it shows the receipt too.
   const receipt = renewing.told?.consumer_secret ? undefined : (revoked ?? renewing.told?.revocation)
@@ -1011,9 +957,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
           },
         k.state === 'created' &&
           manager &&
-          settingsTab(
-            <ChangeKey id={id} now={k} manager={manager} key={k.updated_at} show={(made) => void renewing.begin(async () => made)} />,
-          ),
+          settingsTab(<ChangeKey id={id} now={k} manager={manager} show={(made) => void renewing.begin(async () => made)} />),
       ]}
     >
       {k.state === 'created' && <ConnectGatewayNext />}
@@ -1043,7 +987,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
         <Section
           title={t('apps.token')}
           actions={
-            <Button variant="light" loading={trial.isPending} onClick={() => trial.mutate()}>
+            <Button variant="light" {...trial.button()}>
               {t('apps.test')}
             </Button>
           }
@@ -1114,7 +1058,7 @@ const Secrets = ({ path }: { path: KeyPath }) => {
 
 const lives = [30, 90, 365]
 
-type Renewing = { running: boolean; run: (ask: () => Promise<Made>) => Promise<void> }
+type Renewing = { run: (ask: () => Promise<Made>) => Promise<void> }
 /** NewSecret asks whether the old secret stays valid for a planned rotation, or has leaked, which also revokes the key's tokens. */
 const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; several: boolean; renewing: Renewing; onClose: () => void }) => {
   const t = useText()
@@ -1127,48 +1071,38 @@ const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; severa
       query: { wait: leaked ? 'gateways' : undefined },
       body: { leaked },
     })
+  const secrets = '/devportal/v1/applications/{id}/keys/{key}/secrets'
+  const before = async () => (await call('get', secrets, { path })).items.length > 1 && askToEndSecret(t)
   const ask = () =>
-    v.before === 'stays'
-      ? call('post', '/devportal/v1/applications/{id}/keys/{key}/secrets', { path, body: { expires_in: Number(v.expires_in) * 86_400 } })
-      : regenerate()
+    v.before === 'stays' ? call('post', secrets, { path, before, body: { expires_in: Number(v.expires_in) * 86_400 } }) : regenerate()
   const make = useAct(() => renewing.run(ask), [], onClose)
   return (
     <Dialog opened title={t('clients.rotate')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          make.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          {several ? (
-            <NativeSelect
-              label={t('apps.before')}
-              data={(['stays', 'ends'] as const).map((value) => ({ value, label: t(`apps.before.${value}`) }))}
-              value={v.before}
-              onChange={(e) => form.set('before', e.currentTarget.value)}
-              data-autofocus
-            />
-          ) : (
-            <Text>{t('apps.before_help')}</Text>
-          )}
-          {!several && <Checkbox label={t('apps.leaked')} {...form.flag('leaked')} />}
-          {leaked && <Text size="sm">{t('apps.leaked_help')}</Text>}
-          {v.before === 'stays' && (
-            <NativeSelect
-              label={t('apps.new_lasts')}
-              data={[
-                { value: '0', label: t('apps.for_ever') },
-                ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })),
-              ]}
-              value={v.expires_in}
-              onChange={(e) => form.set('expires_in', e.currentTarget.value)}
-              error={form.errorOf('expires_in')}
-            />
-          )}
-          <Submit error={form.rest} busy={renewing.running} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form outlasts of={form} act={make}>
+        {several ? (
+          <NativeSelect
+            label={t('apps.before')}
+            data={(['stays', 'ends'] as const).map((value) => ({ value, label: t(`apps.before.${value}`) }))}
+            {...form.text('before')}
+            data-autofocus
+          />
+        ) : (
+          <Text>{t('apps.before_help')}</Text>
+        )}
+        {!several && <Checkbox label={t('apps.leaked')} {...form.flag('leaked')} />}
+        {leaked && <Text size="sm">{t('apps.leaked_help')}</Text>}
+        {v.before === 'stays' && (
+          <NativeSelect
+            label={t('apps.new_lasts')}
+            data={[
+              { value: '0', label: t('apps.for_ever') },
+              ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })),
+            ]}
+            {...form.text('expires_in')}
+          />
+        )}
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }
@@ -1176,39 +1110,25 @@ const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; severa
 /** ChangeKey updates a key. Some key managers answer with a new secret, which goes to `show`. */
 const ChangeKey = ({ id, now, manager, show }: { id: string; now: ApplicationKey; manager: Manager; show: (made: Made) => void }) => {
   const t = useText()
-  const membersOf = (k: ApplicationKey) => ({
-    key_manager: k.key_manager,
-    key_type: k.key_type,
-    grant_types: k.grant_types,
-    redirect_uris: k.redirect_uris,
-    scopes: k.scopes,
-    additional_properties: k.additional_properties,
-  })
-  const form = useKeyForm(id, membersOf(now))
+
+  const form = useEdit(now, membersOf, previewKey(id))
   const save = useAct(async () => {
     const path = { id, key: now.id }
-    const stored = await call('get', '/devportal/v1/applications/{id}/keys/{key}', { path })
     const patch = form.patch((v) => v)
     // An administrator approves the scopes that she sends, so unchanged ones stay out.
     const changed = await call('put', '/devportal/v1/applications/{id}/keys/{key}', {
       path,
-      body: { ...keyOf({ ...membersOf(stored), ...patch }), scopes: patch.scopes },
+      body: { ...keyOf(form.values), scopes: patch.scopes },
+      seen: form.seen,
     })
     if (changed.consumer_secret) show(changed)
   }, lists)
   return (
     <Section title={t('apps.change_key')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <KeyFields form={form} manager={manager} />
-          <Submit error={form.errorOf('additional_properties') ? save.error : form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <KeyFields form={form} manager={manager} />
+        <Submit error={form.errorOf('additional_properties') && save.error} />
+      </Form>
     </Section>
   )
 }

@@ -1,8 +1,11 @@
 import { Button, Checkbox, Code, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState, type ChangeEvent } from 'react'
 import { call, save, stamp } from '../api/client'
-import { Failure, Listing, Page, useAct } from '../parts/parts'
+import { useGet } from '../api/queries'
+import { useAct } from '../parts/act'
+import { Failure } from '../parts/failure'
+import { Listing } from '../parts/listing'
+import { Page } from '../parts/parts'
 import { moment, useText } from '../text/text'
 
 const filters = ['actor', 'action', 'kind', 'target'] as const
@@ -26,9 +29,7 @@ const Audit = () => {
   const query = new URLSearchParams({ ...asked, ...(hideLogins && { hide_logins: 'true' }) }).toString()
   const download = useAct(() => save(`/admin/v1/audit/export${query && `?${query}`}`, `keyraft-audit-${stamp()}.ndjson`), [])
   // A filter takes any text, since the log outlives its records. The latest rows suggest some.
-  const latest =
-    useQuery({ queryKey: ['audit', 'choices'], queryFn: ({ signal }) => call('get', '/admin/v1/audit', { query: { limit: 200 }, signal }) })
-      .data?.items ?? []
+  const latest = useGet(['audit', 'choices'], '/admin/v1/audit', { query: { limit: 200 } }).data?.items ?? []
   const field = (name: keyof Filter) => ({
     label: t(`audit.${name}`),
     value: typed[name] ?? '',
@@ -39,7 +40,7 @@ const Audit = () => {
       title={t('audit.title')}
       intro={t('audit.intro')}
       actions={
-        <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
+        <Button variant="default" {...download.button()}>
           {t(query ? 'audit.export_found' : 'audit.export')}
         </Button>
       }

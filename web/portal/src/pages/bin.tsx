@@ -1,9 +1,13 @@
 import { Button, Group, Stack } from '@mantine/core'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
+import { useAct } from '../parts/act'
 import { listBin, type BinEntry, type BinKind } from '../parts/bin'
+import { Danger } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Danger, Failure, Listing, Page, Section, useAct } from '../parts/parts'
+import { Page, Section } from '../parts/parts'
 import { kinds, type Of } from '../parts/references'
 import { useRights } from '../parts/session'
 import { moment, useText } from '../text/text'
@@ -79,13 +83,7 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
   return (
     <Stack gap="xs">
       <Group gap="xs" justify="flex-end" wrap="nowrap">
-        <Button
-          size="compact-sm"
-          variant="light"
-          loading={undelete.isPending}
-          onClick={() => undelete.mutate()}
-          aria-label={`${t('bin.undelete')}: ${entry.name}`}
-        >
+        <Button size="compact-sm" variant="light" {...undelete.button()} aria-label={`${t('bin.undelete')}: ${entry.name}`}>
           {t('bin.undelete')}
         </Button>
         <Danger

@@ -1,17 +1,22 @@
-import { Anchor, Checkbox, NativeSelect, Stack, Text, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Checkbox, NativeSelect, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useRef, type ReactNode } from 'react'
 import { Link, useLocation } from 'wouter'
 import { call, collect } from '../api/client'
+import { useAct } from '../parts/act'
 import { adoptAudience, isSubscribable, keyPage, scopesForKey, type Entry, type EntryPage } from '../parts/catalogue'
+import { Dialog } from '../parts/dialog'
+import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
+import { Rows } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
-import { Dialog, Failure, Rows, Section, Submit, useAct } from '../parts/parts'
+import { Section } from '../parts/parts'
 import { kinds } from '../parts/references'
 import { ScopeBoxes } from '../parts/scope-choice'
 import { useRights } from '../parts/session'
+import { Form, Submit } from '../parts/submit'
 import { isWaiting, listSubscriptions, subscriptionLists, useStateColumns } from '../parts/subscriptions'
-import { leaveResult, keyWork } from '../parts/work'
+import { keyWork, leaveResult } from '../parts/work'
 import { useText } from '../text/text'
 
 const pageOf = kinds.applications.page
@@ -128,67 +133,58 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
   const label = waits ? 'subs.ask' : !v.application ? 'common.create' : isOpen ? 'apps.new_key' : 'subs.subscribe'
   return (
     <Dialog opened title={t(waits ? 'subs.ask' : 'catalogue.get_key')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          {!api.self_service && <Text size="sm">{t(admin ? 'subs.approved_at_once' : 'subs.needs_approval')}</Text>}
-          {!v.application && (
-            <TextInput
-              label={t('common.name')}
-              description={t('catalogue.application_help', { api: api.name })}
-              required
-              data-autofocus
-              {...form.text('name')}
-            />
-          )}
-          {existing.length > 0 && <NativeSelect label={t('subs.application')} data={choices} {...form.text('application')} />}
-          {api.sandbox && (
-            <NativeSelect
-              label={t('subs.keys')}
-              data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
-              {...form.text('key_type')}
-            />
-          )}
-          {offered.length > 0 && (
-            <ScopeBoxes
-              label={t('apis.scopes')}
-              description={t('subs.ask_scopes_help')}
-              value={v.scopes}
-              onChange={(chosen) => form.set('scopes', chosen)}
-              error={form.errorOf('scopes')}
-              choices={offered.map((s) => ({
-                name: s.name,
-                note: s.assigned_only ? t('catalogue.assigned') : (s.display_name ?? s.description),
-              }))}
-            />
-          )}
-          {waits && (
-            <Textarea
-              label={t('subs.message')}
-              description={t('subs.message_help')}
-              autosize
-              minRows={2}
-              maxRows={8}
-              {...form.text('message')}
-            />
-          )}
-          {startsKey && api.api_keys && !api.api_keys_only && (
-            <Checkbox label={t('api_keys.instead')} description={t('api_keys.instead_help')} {...form.flag('apiKey')} />
-          )}
-          {startsKey && hasBuiltIn && !v.apiKey && (
-            <Checkbox
-              label={t(api.key_managers.length > 1 ? 'catalogue.custom' : 'catalogue.custom_grants')}
-              description={t('catalogue.custom_help')}
-              {...form.flag('custom')}
-            />
-          )}
-          <Submit error={form.rest} busy={create.isPending} label={t(label)} />
-        </Stack>
-      </form>
+      <Form of={form} act={create}>
+        {!api.self_service && <Text size="sm">{t(admin ? 'subs.approved_at_once' : 'subs.needs_approval')}</Text>}
+        {!v.application && (
+          <TextInput
+            label={t('common.name')}
+            description={t('catalogue.application_help', { api: api.name })}
+            required
+            data-autofocus
+            {...form.text('name')}
+          />
+        )}
+        {existing.length > 0 && <NativeSelect label={t('subs.application')} data={choices} {...form.text('application')} />}
+        {api.sandbox && (
+          <NativeSelect
+            label={t('subs.keys')}
+            data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
+            {...form.text('key_type')}
+          />
+        )}
+        {offered.length > 0 && (
+          <ScopeBoxes
+            label={t('apis.scopes')}
+            description={t('subs.ask_scopes_help')}
+            {...form.pick('scopes')}
+            choices={offered.map((s) => ({
+              name: s.name,
+              note: s.assigned_only ? t('catalogue.assigned') : (s.display_name ?? s.description),
+            }))}
+          />
+        )}
+        {waits && (
+          <Textarea
+            label={t('subs.message')}
+            description={t('subs.message_help')}
+            autosize
+            minRows={2}
+            maxRows={8}
+            {...form.text('message')}
+          />
+        )}
+        {startsKey && api.api_keys && !api.api_keys_only && (
+          <Checkbox label={t('api_keys.instead')} description={t('api_keys.instead_help')} {...form.flag('apiKey')} />
+        )}
+        {startsKey && hasBuiltIn && !v.apiKey && (
+          <Checkbox
+            label={t(api.key_managers.length > 1 ? 'catalogue.custom' : 'catalogue.custom_grants')}
+            description={t('catalogue.custom_help')}
+            {...form.flag('custom')}
+          />
+        )}
+        <Submit label={t(label)} />
+      </Form>
     </Dialog>
   )
 }

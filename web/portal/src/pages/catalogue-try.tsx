@@ -2,11 +2,14 @@ import { Alert, Badge, Button, Code, Divider, Group, NativeSelect, SimpleGrid, S
 import { useMutation, useQuery } from '@tanstack/react-query'
 import { useContext, useEffect, useRef, useState } from 'react'
 import { call } from '../api/client'
-import type { EntryPage } from '../parts/catalogue'
+import { useAct } from '../parts/act'
 import { listOpenUsage } from '../parts/calls'
+import type { EntryPage } from '../parts/catalogue'
+import { Dialog } from '../parts/dialog'
+import { Failure } from '../parts/failure'
 import { builtIn } from '../parts/mapping'
 import { nameOf, type Operation, type Parameter } from '../parts/openapi'
-import { Copyable, Dialog, Failure, Loading, useAct } from '../parts/parts'
+import { Copyable, Loading } from '../parts/parts'
 import { anyPath, firstToTry } from '../parts/request'
 import { SessionContext } from '../parts/session'
 import { exampleBody, fieldsOf, indent, keyOf, rest, sendTrial, urlOf, type Answer } from '../parts/trial'
@@ -86,7 +89,7 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
         />
       )}
       {made?.consumer_secret && (
-        <Alert color="blue" role="status" title={t('try.key_made')}>
+        <Alert color="blue" role="status" title={t('try.key_made')} data-once>
           <Stack gap="xs">
             <Text size="sm">{t('try.key_made_help')}</Text>
             <Copyable label={t('apps.consumer_key')} value={made.consumer_key ?? ''} />
@@ -107,9 +110,7 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
           </Text>
           <Group justify="flex-end">
             {credential ? (
-              <Button loading={create.isPending} onClick={() => create.mutate(credential)}>
-                {t(`try.get_key.${credential.type}`)}
-              </Button>
+              <Button {...create.button(credential)}>{t(`try.get_key.${credential.type}`)}</Button>
             ) : (
               onAsk && <Button onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</Button>
             )}

@@ -2,12 +2,15 @@ import { Anchor, Button, Group, SimpleGrid, Stack, Text } from '@mantine/core'
 import { Fragment, lazy, Suspense, useContext, useState } from 'react'
 import { Link, useLocation, useSearch } from 'wouter'
 import { base, call, callable, save } from '../api/client'
+import { useAct } from '../parts/act'
 import { entryPage, useEntry, type Entry, type EntryPage } from '../parts/catalogue'
 import { DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
+import { Failure } from '../parts/failure'
+import { Listing, Rows, type Asked } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
 import { Markdown, OutsideLink } from '../parts/markdown'
 import { documentPath, useOperations } from '../parts/openapi'
-import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section, useAct, type Asked, type Back } from '../parts/parts'
+import { Copyable, Empty, Loading, Page, Section, type Back } from '../parts/parts'
 import { OfferedPlans } from '../parts/plans'
 import { SessionContext, useRights } from '../parts/session'
 import { WaysIn } from '../parts/ways-in'
@@ -155,7 +158,7 @@ const About = ({ api }: { api: EntryPage }) => {
         title={t('catalogue.about')}
         actions={
           api.has_document && (
-            <Button size="xs" variant="light" loading={download.isPending} onClick={() => download.mutate(undefined)}>
+            <Button size="xs" variant="light" {...download.button()}>
               {t('catalogue.download')}
             </Button>
           )

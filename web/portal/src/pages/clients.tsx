@@ -1,19 +1,26 @@
 import { Button, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { Fragment, useState } from 'react'
+import { useState } from 'react'
 import { Route, Switch as Routes, useLocation } from 'wouter'
 import { call, segmentOf } from '../api/client'
+import { useGet } from '../api/queries'
 import { AccessPreview, tryCall } from '../parts/access-changes'
+import { useAct } from '../parts/act'
 import { BinLink } from '../parts/bin'
 import { Callbacks, written } from '../parts/callbacks'
 import { ClientClaims, TokenPreview } from '../parts/claim-rules'
 import { ClientSecret } from '../parts/client-secret'
+import { Dialog, Once } from '../parts/dialog'
 import { DurationInput } from '../parts/duration'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
-import { numberOf, useForm, words } from '../parts/form'
-import { Copyable, Dialog, Failure, Listing, Once, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Failure } from '../parts/failure'
+import { useEdit, useForm } from '../parts/form'
+import { Listing } from '../parts/listing'
+import { numberOf, words } from '../parts/parse'
+import { Copyable, Page, Section, State, type Back } from '../parts/parts'
 import { AudiencePicker, ListPicker, Picker, ScopesPicker } from '../parts/picker'
-import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { TypSelect, type Typ } from '../parts/typ'
 import { ClientUsage } from '../parts/usage'
 import { Warnings } from '../parts/warnings'
@@ -101,30 +108,22 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   return (
     <>
       <Dialog title={t('clients.new')} opened={opened} onClose={onClose}>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            create.mutate(undefined, { onError: form.setProblem })
-          }}
-        >
-          <Stack>
-            <NativeSelect
-              label={t('clients.kind')}
-              data={(Object.keys(kinds) as Kind[]).map((value) => ({ value, label: t(`clients.kind.${value}`) }))}
-              value={v.kind}
-              onChange={(e) => form.set('kind', e.currentTarget.value as Kind)}
-              data-autofocus
-            />
-            <TextInput label={t('common.name')} {...form.text('client_name')} />
-            <TextInput label={t('clients.id')} description={t('clients.id_help')} {...form.text('client_id')} />
-            {v.kind !== 'service' && (
-              <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />
-            )}
-            <ScopesPicker label={t('clients.scope')} description={t('clients.scope_help')} {...form.pick('scope')} />
-            <Warnings of={form.warnings} />
-            <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-          </Stack>
-        </form>
+        <Form of={form} act={create}>
+          <NativeSelect
+            label={t('clients.kind')}
+            data={(Object.keys(kinds) as Kind[]).map((value) => ({ value, label: t(`clients.kind.${value}`) }))}
+            {...form.text('kind')}
+            data-autofocus
+          />
+          <TextInput label={t('common.name')} {...form.text('client_name')} />
+          <TextInput label={t('clients.id')} description={t('clients.id_help')} {...form.text('client_id')} />
+          {v.kind !== 'service' && (
+            <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />
+          )}
+          <ScopesPicker label={t('clients.scope')} description={t('clients.scope_help')} {...form.pick('scope')} />
+          <Warnings of={form.warnings} />
+          <Submit label={t('common.create')} />
+        </Form>
       </Dialog>
       {made && (
         <Once
@@ -147,7 +146,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path, signal }) })
+  const client = useGet(['clients', id], '/admin/v1/clients/{id}', { path })
   const owner = client.data?.application
   const application = useQuery({
     // a search, because a client may name an application that has no record
@@ -156,7 +155,7 @@ const One = ({ id }: { id: string }) => {
     queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { search: owner }, signal }),
   }).data?.items.find((a) => a.id === owner)
   const server = useOwnServer()
-  if (!client.isSuccess) return <Unloaded query={client} title={id} back={back} />
+  if (!isLoaded(client)) return <Unloaded query={client} title={id} back={back} />
   const c = client.data
   const title = c.client_name || c.client_id
   const method = c.token_endpoint_auth_method ?? 'client_secret_basic'
@@ -213,7 +212,7 @@ const One = ({ id }: { id: string }) => {
       tabs={[
         settingsTab(
           <>
-            <Settings id={id} now={c} key={c.generation} />
+            <Settings id={id} now={c} />
             <details className="fold">
               <summary>{t('clients.raw')}</summary>
               <Copyable label="JSON" value={JSON.stringify(c, null, 2)} />
@@ -225,10 +224,10 @@ const One = ({ id }: { id: string }) => {
           id: 'claims',
           label: 'tab.claims',
           content: (
-            <Fragment key={c.generation}>
+            <>
               {!byDocument && <ClientClaims now={c} />}
               <TokenPreview id={id} />
-            </Fragment>
+            </>
           ),
         },
         server && {
@@ -342,74 +341,50 @@ const patch = (v: ReturnType<typeof settingsOf>) => ({
 
 const Settings = ({ id, now }: { id: string; now: Client }) => {
   const t = useText()
-  const form = useForm(settingsOf(now), (v, signal) =>
+  const form = useEdit(now, settingsOf, (v, signal) =>
     call('post', '/admin/v1/clients/{id}/preview', { path: { id }, body: patch(v), signal }),
   )
   const v = form.values
-  const save = useAct(
-    () => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: `"${now.generation}"`, body: form.patch(patch) }),
-    lists,
-  )
+  const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id }, ...form.edit(patch) }), lists)
   return (
     <Section>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput label={t('common.name')} {...form.text('client_name')} />
-            <ScopesPicker label={t('clients.scope')} {...form.pick('scope')} />
-            <NativeSelect
-              label={t('clients.format')}
-              data={['jwt', 'opaque']}
-              value={v.access_token_format}
-              onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')}
-            />
-            <DurationInput label={t('clients.lifetime')} {...form.pick('access_token_lifetime')} />
-            <DurationInput label={t('clients.offline_lifetime')} unit="day" {...form.pick('offline_token_lifetime')} />
-            <DurationInput label={t('clients.offline_idle')} unit="day" {...form.pick('offline_token_idle_lifetime')} />
-            <Picker
-              of="scopes"
-              several
-              label={t('clients.default_scopes')}
-              description={t('clients.default_scopes_help')}
-              {...form.pick('default_scopes')}
-            />
-            <AudiencePicker {...form.pick('default_audience')} />
-            <TypSelect
-              value={v.access_token_typ}
-              onChange={(typ) => form.set('access_token_typ', typ)}
-              error={form.errorOf('access_token_typ')}
-            />
-            <TextInput
-              label={t('clients.id_token_claims')}
-              description={t('clients.id_token_claims_help')}
-              {...form.text('id_token_claims')}
-            />
-          </SimpleGrid>
-          {(now.token_reuse || now.grant_types?.includes('client_credentials')) && (
-            <Switch
-              label={t('clients.reuse')}
-              description={t('clients.reuse_help')}
-              checked={v.token_reuse}
-              onChange={(e) => form.set('token_reuse', e.currentTarget.checked)}
-            />
-          )}
-          <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
-          <ListPicker
-            of="roles"
-            label={t('clients.only_roles')}
-            placeholder={v.only_roles.length ? '' : t('access.everyone')}
-            {...form.pick('only_roles')}
+      <Form of={form} act={save}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <TextInput label={t('common.name')} {...form.text('client_name')} />
+          <ScopesPicker label={t('clients.scope')} {...form.pick('scope')} />
+          <NativeSelect label={t('clients.format')} data={['jwt', 'opaque']} {...form.text('access_token_format')} />
+          <DurationInput label={t('clients.lifetime')} {...form.pick('access_token_lifetime')} />
+          <DurationInput label={t('clients.offline_lifetime')} unit="day" {...form.pick('offline_token_lifetime')} />
+          <DurationInput label={t('clients.offline_idle')} unit="day" {...form.pick('offline_token_idle_lifetime')} />
+          <Picker
+            of="scopes"
+            several
+            label={t('clients.default_scopes')}
+            description={t('clients.default_scopes_help')}
+            {...form.pick('default_scopes')}
           />
-          <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />
-          <Warnings of={form.warnings.filter((text) => !now.warnings?.some((saved) => saved.includes(text)))} />
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+          <AudiencePicker {...form.pick('default_audience')} />
+          <TypSelect {...form.pick('access_token_typ')} />
+          <TextInput
+            label={t('clients.id_token_claims')}
+            description={t('clients.id_token_claims_help')}
+            {...form.text('id_token_claims')}
+          />
+        </SimpleGrid>
+        {(now.token_reuse || now.grant_types?.includes('client_credentials')) && (
+          <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} {...form.flag('token_reuse')} />
+        )}
+        <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
+        <ListPicker
+          of="roles"
+          label={t('clients.only_roles')}
+          placeholder={v.only_roles.length ? '' : t('access.everyone')}
+          {...form.pick('only_roles')}
+        />
+        <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />
+        <Warnings of={form.warnings.filter((text) => !now.warnings?.some((saved) => saved.includes(text)))} />
+        <Submit />
+      </Form>
     </Section>
   )
 }

@@ -1,16 +1,22 @@
 import { Alert, Anchor, Badge, Button, Checkbox, FileButton, Group, Progress, SimpleGrid, Stack, Text } from '@mantine/core'
-import { useQuery, useQueryClient } from '@tanstack/react-query'
+import { useQueryClient } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
 import { Link } from 'wouter'
 import { call, Problem, saveLarge, send, stamp, watch } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
 import { AdminTokens } from '../parts/admin-tokens'
+import { Danger, Dialog } from '../parts/dialog'
+import { Failure } from '../parts/failure'
 import { ClusterHealth, GatewayHealth } from '../parts/health'
-import { Copyable, Danger, Dialog, Failure, Figure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { Rows } from '../parts/listing'
+import { Copyable, Figure, Loading, Page, Section } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
 import { QuorumWarning, RegionNotes } from '../parts/quorum'
 import { Ref } from '../parts/record'
 import { Rotation } from '../parts/rotation'
+import { Form, Submit } from '../parts/submit'
 import { useWork } from '../parts/work'
 import { count, moment, span, useText } from '../text/text'
 
@@ -89,11 +95,8 @@ const Live = ({ all }: { all: Told[] }) => {
 const Cluster = () => {
   const t = useText()
   const [joining, setJoining] = useState(false)
-  const status = useQuery({ queryKey: ['cluster', 'status'], queryFn: ({ signal }) => call('get', '/admin/v1/cluster/status', { signal }) })
-  const members = useQuery({
-    queryKey: ['cluster', 'members'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/cluster/members', { signal }),
-  })
+  const status = useGet(['cluster', 'status'], '/admin/v1/cluster/status')
+  const members = useGet(['cluster', 'members'], '/admin/v1/cluster/members')
   const { figures, from } = useWatch()
   const promote = useAct(
     (id: string) => call('post', '/admin/v1/cluster/members/{id}/promote', { path: { id } }),
@@ -200,22 +203,12 @@ const Cluster = () => {
             cell: (n) => (
               <Group gap={4} justify="flex-end" wrap="nowrap">
                 {n.suffrage === 'nonvoter' && (
-                  <Button
-                    size="compact-sm"
-                    variant="subtle"
-                    loading={promote.isPending && promote.variables === n.id}
-                    onClick={() => promote.mutate(n.id)}
-                  >
+                  <Button size="compact-sm" variant="subtle" {...promote.button(n.id)}>
                     {t('cluster.promote')}
                   </Button>
                 )}
                 {n.suffrage === 'voter' && n.state === 'ready' && n.id !== s.leader_id && (
-                  <Button
-                    size="compact-sm"
-                    variant="subtle"
-                    loading={transfer.isPending && transfer.variables === n.id}
-                    onClick={() => transfer.mutate(n.id)}
-                  >
+                  <Button size="compact-sm" variant="subtle" {...transfer.button(n.id)}>
                     {t('cluster.transfer')}
                   </Button>
                 )}
@@ -274,11 +267,7 @@ const scarce = (n: { disk_size_bytes?: number; disk_free_bytes?: number }) => (n
 /** SlowestGateways lists the gateways that are furthest behind the event log. */
 const SlowestGateways = () => {
   const t = useText()
-  const list = useQuery({
-    queryKey: ['gateways', 'slowest'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { query: { limit: 1000 }, signal }),
-    refetchInterval: 2000,
-  })
+  const list = useGet(['gateways', 'slowest'], '/admin/v1/gateways', { query: { limit: 1000 } }, { refetchInterval: 2000 })
   const seen = (list.data?.items ?? []).filter((g) => g.instance)
   if (!seen.length || list.isError) return null
   return (
@@ -324,27 +313,20 @@ const Join = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => 
   return (
     <Dialog opened={opened} title={t('cluster.join')} onClose={shut}>
       {make.data ? (
-        <Stack>
+        <Stack data-once>
           <Text>{t('cluster.join_help')}</Text>
           <Copyable label={t('cluster.join')} value={make.data.command} />
         </Stack>
       ) : (
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            make.mutate()
-          }}
-        >
-          <Stack>
-            <Checkbox
-              label={t('cluster.join_voter')}
-              description={t('cluster.join_voter_help')}
-              checked={votes}
-              onChange={(e) => setVotes(e.currentTarget.checked)}
-            />
-            <Submit error={make.error} busy={make.isPending} label={t('cluster.make_token')} />
-          </Stack>
-        </form>
+        <Form act={make}>
+          <Checkbox
+            label={t('cluster.join_voter')}
+            description={t('cluster.join_voter_help')}
+            checked={votes}
+            onChange={(e) => setVotes(e.currentTarget.checked)}
+          />
+          <Submit label={t('cluster.make_token')} />
+        </Form>
       )}
     </Dialog>
   )
@@ -358,10 +340,7 @@ const pools: Partial<Record<Name, 'nodes' | 'gateways'>> = { gossip: 'nodes', 'g
 /** Keys lists the newest version of each key that all nodes share. */
 const Keys = () => {
   const t = useText()
-  const all = useQuery({
-    queryKey: ['cluster', 'keys'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/cluster/keys', { query: { limit: 1000 }, signal }),
-  })
+  const all = useGet(['cluster', 'keys'], '/admin/v1/cluster/keys', { query: { limit: 1000 } })
   const rotate = (name: Name, emergency: boolean): Promise<unknown> => {
     const pool = pools[name]
     return pool
@@ -502,7 +481,7 @@ const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['S
         </Text>
         <Text size="sm">{t('cluster.snapshot_key')}</Text>
         <Group>
-          <Button variant="light" loading={download.isPending} onClick={() => download.mutate()}>
+          <Button variant="light" {...download.button()}>
             {t('cluster.download')}
           </Button>
           <FileButton onChange={setFile}>
@@ -512,11 +491,7 @@ const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['S
               </Button>
             )}
           </FileButton>
-          {file && !planned && (
-            <Button loading={compare.isPending} onClick={() => compare.mutate(file)}>
-              {t('cluster.restore_compare')}
-            </Button>
-          )}
+          {file && !planned && <Button {...compare.button(file)}>{t('cluster.restore_compare')}</Button>}
           {file && planned && (
             <Danger
               label={t('cluster.restore')}

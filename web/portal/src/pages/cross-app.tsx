@@ -1,13 +1,16 @@
 import { Anchor, Button, Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { useForm } from '../parts/form'
+import { useAct } from '../parts/act'
+import { useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { Delete, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
 const lists = ['cross-app-rules'] as const
@@ -82,11 +85,8 @@ const New = () => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const rule = useQuery({
-    queryKey: [...lists, id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path, signal }),
-  })
-  if (!rule.isSuccess) return <Unloaded query={rule} title={id} back={back} />
+  const rule = useGet([...lists, id], '/admin/v1/cross-app-rules/{id}', { path })
+  if (!isLoaded(rule)) return <Unloaded query={rule} title={id} back={back} />
   const r = rule.data
   const warning = { title: r.name, text: t('cross.delete_help'), changes: lists }
   return (
@@ -114,7 +114,7 @@ const One = ({ id }: { id: string }) => {
         [t('cross.resources'), r.resources?.join(', ')],
         [t('cross.scopes'), r.scopes?.join(', ')],
       ]}
-      tabs={[settingsTab(<Edit now={r} exists key={JSON.stringify(r)} />)]}
+      tabs={[settingsTab(<Edit now={r} exists />)]}
     />
   )
 }
@@ -122,7 +122,7 @@ const One = ({ id }: { id: string }) => {
 const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now.name ?? '',
     description: now.description ?? '',
     enabled: now.enabled ?? true,
@@ -137,65 +137,58 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
     audience_client_id: now.audience_client_id ?? '',
     sso_client_id: now.sso_client_id ?? '',
     include_email: now.include_email ?? false,
-  })
+  }))
   const v = form.values
   const path = { id: idOf(v.name) }
   const bodyOf = (x: typeof v) => (x.all_users ? { ...x, groups: [], roles: [] } : x)
   const save = useAct(
     () =>
       exists
-        ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/cross-app-rules', { body: bodyOf(v) }),
     lists,
     () => exists || go(pageOf(v.name)),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Section title={t('cross.rule')}>
-          <Stack>
-            <TextInput label={t('common.name')} required disabled={exists} {...form.text('name')} />
-            <TextInput label={t('common.description')} {...form.text('description')} />
-            {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
-          </Stack>
-        </Section>
-        <Section title={t('cross.who')}>
-          <Stack>
-            <Picker of="clients" label={t('cross.client')} description={t('cross.client_help')} required {...form.pick('client_id')} />
-            <Checkbox label={t('cross.all_users')} description={t('cross.all_users_help')} {...form.flag('all_users')} />
-            <ListPicker of="groups" label={t('users.groups')} disabled={v.all_users} {...form.pick('groups')} />
-            <ListPicker of="roles" label={t('users.roles')} disabled={v.all_users} {...form.pick('roles')} />
-          </Stack>
-        </Section>
-        <Section title={t('cross.what')}>
-          <Stack>
-            <TextInput
-              type="url"
-              label={t('cross.server')}
-              description={t('cross.server_help')}
-              placeholder="https://auth.chat.example"
-              required
-              {...form.text('audience')}
-            />
-            <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
-            <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
-            <TagsInput label={t('cross.details')} description={t('cross.details_help')} {...form.pick('authorization_details_types')} />
-          </Stack>
-        </Section>
-        <Section title={t('cross.told')}>
-          <Stack>
-            <TextInput label={t('cross.other_id')} description={t('cross.other_id_help')} {...form.text('audience_client_id')} />
-            <Picker of="clients" label={t('cross.sso')} description={t('cross.sso_help')} {...form.pick('sso_client_id')} />
-            <Checkbox label={t('cross.email')} {...form.flag('include_email')} />
-          </Stack>
-        </Section>
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      <Section title={t('cross.rule')}>
+        <Stack>
+          <TextInput label={t('common.name')} required disabled={exists} {...form.text('name')} />
+          <TextInput label={t('common.description')} {...form.text('description')} />
+          {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+        </Stack>
+      </Section>
+      <Section title={t('cross.who')}>
+        <Stack>
+          <Picker of="clients" label={t('cross.client')} description={t('cross.client_help')} required {...form.pick('client_id')} />
+          <Checkbox label={t('cross.all_users')} description={t('cross.all_users_help')} {...form.flag('all_users')} />
+          <ListPicker of="groups" label={t('users.groups')} disabled={v.all_users} {...form.pick('groups')} />
+          <ListPicker of="roles" label={t('users.roles')} disabled={v.all_users} {...form.pick('roles')} />
+        </Stack>
+      </Section>
+      <Section title={t('cross.what')}>
+        <Stack>
+          <TextInput
+            type="url"
+            label={t('cross.server')}
+            description={t('cross.server_help')}
+            placeholder="https://auth.chat.example"
+            required
+            {...form.text('audience')}
+          />
+          <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
+          <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
+          <TagsInput label={t('cross.details')} description={t('cross.details_help')} {...form.pick('authorization_details_types')} />
+        </Stack>
+      </Section>
+      <Section title={t('cross.told')}>
+        <Stack>
+          <TextInput label={t('cross.other_id')} description={t('cross.other_id_help')} {...form.text('audience_client_id')} />
+          <Picker of="clients" label={t('cross.sso')} description={t('cross.sso_help')} {...form.pick('sso_client_id')} />
+          <Checkbox label={t('cross.email')} {...form.flag('include_email')} />
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }

@@ -1,13 +1,15 @@
-import { Alert, NativeSelect, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
+import { Alert, NativeSelect, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useQuery } from '@tanstack/react-query'
 import { useSearch } from 'wouter'
 import { call } from '../api/client'
+import { useAct } from '../parts/act'
 import { useCarried } from '../parts/carried'
 import { methods, useForm } from '../parts/form'
-import { Page, Section, Submit, useAct } from '../parts/parts'
+import { Page, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { Ref } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
 /** Explain shows why a token is accepted or rejected. The URL can preselect the API, as in ?api=orders. */
@@ -45,38 +47,25 @@ const Explain = () => {
   const answer = ask.data
   return (
     <Page title={t('explain.title')} intro={t('explain.intro')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          ask.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Textarea label={t('decode.token')} required autosize minRows={3} maxRows={10} spellCheck={false} {...form.text('token')} />
-          <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            <Picker
-              of="apis"
-              label={t('explain.api')}
-              description={t('explain.api_help')}
-              placeholder={t('common.optional')}
-              {...form.pick('api')}
-            />
-            <NativeSelect
-              label={t('apis.method')}
-              description={t('explain.method_help')}
-              data={methods}
-              value={v.method}
-              onChange={(e) => form.set('method', e.currentTarget.value)}
-            />
-            <TextInput label={t('apis.path')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
-            {v.token.trim().startsWith('krk1_') && (
-              <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />
-            )}
-          </SimpleGrid>
-          {mcp && <TextInput label={t('mcp.tool')} description={t('mcp.explain_help')} {...form.text('tool')} />}
-          <Submit error={form.rest} busy={ask.isPending} label={t('explain.do')} />
-        </Stack>
-      </form>
+      <Form reads of={form} act={ask}>
+        <Textarea label={t('decode.token')} required autosize minRows={3} maxRows={10} spellCheck={false} {...form.text('token')} />
+        <SimpleGrid cols={{ base: 1, sm: 3 }}>
+          <Picker
+            of="apis"
+            label={t('explain.api')}
+            description={t('explain.api_help')}
+            placeholder={t('common.optional')}
+            {...form.pick('api')}
+          />
+          <NativeSelect label={t('apis.method')} description={t('explain.method_help')} data={methods} {...form.text('method')} />
+          <TextInput label={t('apis.path')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
+          {v.token.trim().startsWith('krk1_') && (
+            <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />
+          )}
+        </SimpleGrid>
+        {mcp && <TextInput label={t('mcp.tool')} description={t('mcp.explain_help')} {...form.text('tool')} />}
+        <Submit label={t('explain.do')} />
+      </Form>
       {answer && (
         <Section title={answer.accepted ? t('explain.accepted') : t('explain.refused', { reason: answer.reason })}>
           <Alert role="status" color={answer.accepted ? 'green' : 'red'} variant="light">

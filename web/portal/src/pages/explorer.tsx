@@ -2,8 +2,10 @@ import { Badge, Box, Button, Group, NavLink, Paper, Stack, Text, Textarea, TextI
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Problem, send } from '../api/client'
+import { useAct } from '../parts/act'
+import { Failure } from '../parts/failure'
 import { operations, type Operation } from '../parts/operations'
-import { Copyable, Failure, Loading, Page, Section, useAct } from '../parts/parts'
+import { Copyable, Loading, Page, Section } from '../parts/parts'
 import { count, useText } from '../text/text'
 
 const colours: Record<string, string> = { get: 'blue', post: 'green', put: 'orange', patch: 'orange', delete: 'red' }

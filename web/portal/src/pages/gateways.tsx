@@ -3,29 +3,19 @@ import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Route, Switch as Routes, useSearch } from 'wouter'
 import { call, collect, root } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
+import { Danger, Dialog, Once } from '../parts/dialog'
+import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
+import { Listing, Rows, type Column } from '../parts/listing'
 import { NextStep } from '../parts/next-step'
-import {
-  Copyable,
-  Danger,
-  Dialog,
-  Empty,
-  Failure,
-  Listing,
-  Once,
-  Page,
-  Rows,
-  Section,
-  State,
-  Submit,
-  useAct,
-  type Back,
-  type Column,
-} from '../parts/parts'
+import { Copyable, Empty, Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Delete, RecordPage, Ref, refs, Unloaded } from '../parts/record'
 import { quote } from '../parts/snippets'
+import { Form, Submit } from '../parts/submit'
 import { moment, span, useText } from '../text/text'
 
 const lists = ['gateways'] as const
@@ -79,10 +69,7 @@ const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
   const columns = useProcessColumns()
-  const gateway = useQuery({
-    queryKey: ['gateways', 'one', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/gateways/{id}', { path, signal }),
-  })
+  const gateway = useGet(['gateways', 'one', id], '/admin/v1/gateways/{id}', { path })
   const g = gateway.data
   const processes = useQuery({
     queryKey: ['gateways', 'processes', id],
@@ -175,29 +162,22 @@ const All = () => {
       />
       <Try />
       <Dialog opened={making} title={t('gateways.new')} onClose={() => setMaking(false)}>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            create.mutate(undefined, { onError: form.setProblem })
-          }}
-        >
-          <Stack>
-            <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
-            <TextInput label={t('gateways.certificate')} description={t('gateways.certificate_help')} {...form.text('certificate_name')} />
-            <ListPicker
-              of="tenants"
-              label={t('tenants.title')}
-              placeholder={v.tenants.length ? '' : t('managers.all_grants')}
-              {...form.pick('tenants')}
-            />
-            <Checkbox
-              label={t('gateways.revocations_only')}
-              description={t('gateways.revocations_only_help')}
-              {...form.flag('revocations_only')}
-            />
-            <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-          </Stack>
-        </form>
+        <Form of={form} act={create}>
+          <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
+          <TextInput label={t('gateways.certificate')} description={t('gateways.certificate_help')} {...form.text('certificate_name')} />
+          <ListPicker
+            of="tenants"
+            label={t('tenants.title')}
+            placeholder={v.tenants.length ? '' : t('managers.all_grants')}
+            {...form.pick('tenants')}
+          />
+          <Checkbox
+            label={t('gateways.revocations_only')}
+            description={t('gateways.revocations_only_help')}
+            {...form.flag('revocations_only')}
+          />
+          <Submit label={t('common.create')} />
+        </Form>
       </Dialog>
       {create.data && <Registered made={create.data} forLibrary={v.revocations_only} onClose={() => create.reset()} />}
     </Page>
@@ -206,8 +186,7 @@ const All = () => {
 
 type API = components['schemas']['API']
 
-const useAPIs = () =>
-  useQuery({ queryKey: ['apis', 'first', 'page'], queryFn: ({ signal }) => call('get', '/admin/v1/apis', { signal }) }).data?.items
+const useAPIs = () => useGet(['apis', 'first', 'page'], '/admin/v1/apis').data?.items
 const canTry = (api: API) => api.enabled && api.kind !== 'mcp'
 
 /** requestFor returns a command that asks a gateway about $TOKEN, for the API's first operation that needs a token. */

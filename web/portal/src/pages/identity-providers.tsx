@@ -1,21 +1,24 @@
 import { Anchor, Button, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { base, call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
 import { BinLink } from '../parts/bin'
 import { Check } from '../parts/check'
-import { useForm } from '../parts/form'
+import { useEdit } from '../parts/form'
+import { fewRows, Listing } from '../parts/listing'
 import { boundOf, boundToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
-import { Copyable, fewRows, Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Copyable, Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
-import { Delete, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
 import { RoleMappingInput } from '../parts/rows-input'
 import { PemInput, TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
-import { SigningAlgSelect } from '../parts/signing-alg'
 import { Signals } from '../parts/signals'
+import { SigningAlgSelect } from '../parts/signing-alg'
+import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
 const lists = ['providers', 'services'] as const
@@ -124,11 +127,8 @@ const NewProvider = () => {
 const OneProvider = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const provider = useQuery({
-    queryKey: ['providers', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers/{id}', { path, signal }),
-  })
-  if (!provider.isSuccess) return <Unloaded query={provider} title={id} back={back} />
+  const provider = useGet(['providers', id], '/admin/v1/identity-providers/{id}', { path })
+  if (!isLoaded(provider)) return <Unloaded query={provider} title={id} back={back} />
   const p = provider.data
   const saml = p.kind === 'saml'
   return (
@@ -165,11 +165,11 @@ const OneProvider = ({ id }: { id: string }) => {
         [t('common.created'), moment(t, p.created_at)],
       ]}
       tabs={[
-        settingsTab(<EditProvider now={p} exists key={JSON.stringify(p)} />),
+        settingsTab(<EditProvider now={p} exists />),
         !saml && {
           id: 'signals',
           label: 'tab.signals',
-          content: <Signals of="providers" id={id} now={p} key={JSON.stringify([p.signals, p.recheck_after, p.recheck_disables])} />,
+          content: <Signals of="providers" id={id} now={p} />,
         },
       ]}
     >
@@ -187,7 +187,7 @@ const credentialOf = (v: Record<'client_secret' | 'private_key' | 'private_key_i
 const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now.name ?? '',
     kind: now.kind ?? 'oidc',
     display_name: now.display_name ?? '',
@@ -211,7 +211,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     roles_by_name: now.roles_by_name ?? false,
     bound_claims: boundToText(now.bound_claims),
     claim_mapping: pairsToText(now.claim_mapping),
-  })
+  }))
   const v = form.values
   const saml = v.kind === 'saml'
   const path = { id: idOf(v.name) }
@@ -239,107 +239,99 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const save = useAct(
     () =>
       exists
-        ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/identity-providers/{id}', { path, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/identity-providers', { body: { ...bodyOf(v), name: v.name } }),
     lists,
     () => exists || go(kinds.providers.page(v.name)),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Section title={t('stores.where')}>
-          <Stack>
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
-              <NativeSelect
-                label={t('providers.kind')}
-                disabled={exists}
-                data={[
-                  { value: 'oidc', label: 'OpenID Connect' },
-                  { value: 'saml', label: 'SAML 2.0' },
-                ]}
-                value={v.kind}
-                onChange={(e) => form.set('kind', e.currentTarget.value as 'oidc')}
-              />
-              <TextInput label={t('providers.button')} {...form.text('display_name')} />
-              <TextInput label={t('issuers.issuer')} required={!saml} {...form.text('issuer')} />
-              {!saml && <TextInput label={t('clients.id')} required {...form.text('client_id')} />}
-              {!saml && (
-                <PasswordInput
-                  label={t('clients.secret')}
-                  autoComplete="off"
-                  placeholder={exists ? t('managers.secret_kept') : ''}
-                  {...form.text('client_secret')}
-                />
-              )}
-            </SimpleGrid>
+    <Form of={form} act={save}>
+      <Section title={t('stores.where')}>
+        <Stack>
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
+            <NativeSelect
+              label={t('providers.kind')}
+              disabled={exists}
+              data={[
+                { value: 'oidc', label: 'OpenID Connect' },
+                { value: 'saml', label: 'SAML 2.0' },
+              ]}
+              {...form.text('kind')}
+            />
+            <TextInput label={t('providers.button')} {...form.text('display_name')} />
+            <TextInput label={t('issuers.issuer')} required={!saml} {...form.text('issuer')} />
+            {!saml && <TextInput label={t('clients.id')} required {...form.text('client_id')} />}
             {!saml && (
-              <PemInput
-                label={t('providers.private_key')}
-                description={t('providers.private_key_help')}
-                placeholder={now.private_key ? t('managers.secret_kept') : ''}
-                {...form.text('private_key')}
+              <PasswordInput
+                label={t('clients.secret')}
+                autoComplete="off"
+                placeholder={exists ? t('managers.secret_kept') : ''}
+                {...form.text('client_secret')}
               />
             )}
-            {Boolean(v.private_key || now.private_key) && (
-              <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />
-            )}
-            {!saml && <SigningAlgSelect {...form.text('signing_alg')} />}
-            {saml && (
-              <Textarea
-                label={t('providers.metadata')}
-                description={t('providers.metadata_help')}
-                required
-                autosize
-                minRows={2}
-                maxRows={8}
-                {...form.text('metadata')}
-              />
-            )}
-            {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
-          </Stack>
-        </Section>
-        <Section title={t('issuers.private')}>
-          <Stack>
-            <TLSFields text={form.text} now={now} />
-          </Stack>
-        </Section>
-        <Section title={t('providers.accounts')}>
-          <Stack>
+          </SimpleGrid>
+          {!saml && (
+            <PemInput
+              label={t('providers.private_key')}
+              description={t('providers.private_key_help')}
+              placeholder={now.private_key ? t('managers.secret_kept') : ''}
+              {...form.text('private_key')}
+            />
+          )}
+          {Boolean(v.private_key || now.private_key) && (
+            <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />
+          )}
+          {!saml && <SigningAlgSelect {...form.text('signing_alg')} />}
+          {saml && (
             <Textarea
-              label={t('issuers.bound')}
-              description={t('issuers.bound_help')}
-              placeholder="hd = acme.example"
+              label={t('providers.metadata')}
+              description={t('providers.metadata_help')}
+              required
               autosize
               minRows={2}
-              {...form.text('bound_claims')}
+              maxRows={8}
+              {...form.text('metadata')}
             />
-            <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
-            <Checkbox label={t('providers.make_developers')} disabled={!v.provision} {...form.flag('make_developers')} />
-            <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
-            <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
-            <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
-            {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
-            <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
-            <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
-            <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
-            <Textarea
-              label={t('stores.claims')}
-              description={t('stores.mapping_help')}
-              autosize
-              minRows={2}
-              {...form.text('claim_mapping')}
-            />
-          </Stack>
-        </Section>
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+          )}
+          {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+        </Stack>
+      </Section>
+      <Section title={t('issuers.private')}>
+        <Stack>
+          <TLSFields text={form.text} now={now} />
+        </Stack>
+      </Section>
+      <Section title={t('providers.accounts')}>
+        <Stack>
+          <Textarea
+            label={t('issuers.bound')}
+            description={t('issuers.bound_help')}
+            placeholder="hd = acme.example"
+            autosize
+            minRows={2}
+            {...form.text('bound_claims')}
+          />
+          <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
+          <Checkbox label={t('providers.make_developers')} disabled={!v.provision} {...form.flag('make_developers')} />
+          <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
+          <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
+          <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
+          {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
+          <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
+          <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
+          <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
+          <Textarea
+            label={t('stores.claims')}
+            description={t('stores.mapping_help')}
+            autosize
+            minRows={2}
+            {...form.text('claim_mapping')}
+          />
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }
 
@@ -355,11 +347,8 @@ const NewService = () => {
 const OneService = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const service = useQuery({
-    queryKey: ['services', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/service-providers/{id}', { path, signal }),
-  })
-  if (!service.isSuccess) return <Unloaded query={service} title={id} back={back} />
+  const service = useGet(['services', id], '/admin/v1/service-providers/{id}', { path })
+  if (!isLoaded(service)) return <Unloaded query={service} title={id} back={back} />
   const s = service.data
   const warning = { title: s.entity_id, text: t('providers.delete_service_help'), changes: lists }
   return (
@@ -382,19 +371,31 @@ const OneService = ({ id }: { id: string }) => {
         [t('providers.name_format'), t(`providers.format.${s.name_format ?? 'automatic'}`)],
         [t('providers.only_roles'), refs('roles', s.roles) ?? t('access.everyone')],
       ]}
-      tabs={[settingsTab(<EditService now={s} exists key={JSON.stringify(s)} />)]}
+      tabs={[settingsTab(<EditService now={s} exists />)]}
     >
       <Check intro={t('providers.check_service_help')} act={() => call('post', '/admin/v1/service-providers/{id}/check', { path })} />
     </RecordPage>
   )
 }
 
+/** usualAttributes is what a service gets without a mapping (identity/federation/attributes.go). Any mapping replaces all of it. */
+const usualAttributes = Object.entries({
+  email: '0.9.2342.19200300.100.1.3',
+  name: '2.16.840.1.113730.3.1.241',
+  given_name: '2.5.4.42',
+  family_name: '2.5.4.4',
+  username: '0.9.2342.19200300.100.1.1',
+  roles: '1.3.6.1.4.1.5923.1.1.1.7',
+})
+  .map(([claim, oid]) => `${claim} = ${claim}\nurn:oid:${oid} = ${claim}`)
+  .join('\n')
+
 const formats = ['automatic', 'persistent', 'transient', 'email', 'username'] as const
 
 const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     entity_id: now.entity_id ?? '',
     display_name: now.display_name ?? '',
     enabled: now.enabled ?? true,
@@ -403,32 +404,27 @@ const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean 
     roles: now.roles ?? [],
     encrypt_assertions: now.encrypt_assertions ?? false,
     signed_requests: now.signed_requests ?? false,
-    claim_mapping: pairsToText(now.claim_mapping),
-  })
+    claim_mapping: pairsToText(now.claim_mapping) || usualAttributes,
+  }))
   const v = form.values
   const path = { id: idOf(v.entity_id) }
   const bodyOf = (v: typeof form.values) => ({
     ...v,
     entity_id: undefined,
     metadata: extractEntity(v.metadata, v.entity_id),
-    claim_mapping: pairsOf(v.claim_mapping),
+    claim_mapping: v.claim_mapping === usualAttributes ? [] : pairsOf(v.claim_mapping),
     name_format: v.name_format === 'automatic' ? undefined : v.name_format,
   })
   const save = useAct(
     () =>
       exists
-        ? call('patch', '/admin/v1/service-providers/{id}', { path, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/service-providers/{id}', { path, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/service-providers', { body: { ...bodyOf(v), entity_id: v.entity_id || undefined } }),
     lists,
     (s) => exists || go(`${at}/application/${idOf(s.entity_id)}`),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
+    <Form of={form} act={save}>
       <Section title={t('stores.where')}>
         <Stack>
           <Textarea
@@ -446,8 +442,7 @@ const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean 
             <NativeSelect
               label={t('providers.name_format')}
               data={formats.map((value) => ({ value, label: t(`providers.format.${value}`) }))}
-              value={v.name_format}
-              onChange={(e) => form.set('name_format', e.currentTarget.value as 'email')}
+              {...form.text('name_format')}
             />
             <ListPicker
               of="roles"
@@ -466,9 +461,9 @@ const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean 
           <Checkbox label={t('providers.encrypt')} {...form.flag('encrypt_assertions')} />
           <Checkbox label={t('providers.signed')} {...form.flag('signed_requests')} />
           {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
-          <Submit error={form.rest} busy={save.isPending} />
+          <Submit />
         </Stack>
       </Section>
-    </form>
+    </Form>
   )
 }

@@ -11,20 +11,24 @@ import {
   Textarea,
   TextInput,
 } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
 import { Check } from '../parts/check'
 import { DurationInput } from '../parts/duration'
-import { lines, useForm } from '../parts/form'
+import { useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
-import { Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { lines } from '../parts/parse'
+import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { Delete, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { RoleMappingInput } from '../parts/rows-input'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
 const lists = ['issuers'] as const
@@ -92,11 +96,8 @@ const New = () => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const issuer = useQuery({
-    queryKey: ['issuers', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/trusted-issuers/{id}', { path, signal }),
-  })
-  if (!issuer.isSuccess) return <Unloaded query={issuer} title={id} back={back} />
+  const issuer = useGet(['issuers', id], '/admin/v1/trusted-issuers/{id}', { path })
+  if (!isLoaded(issuer)) return <Unloaded query={issuer} title={id} back={back} />
   const i = issuer.data
   return (
     <RecordPage
@@ -130,7 +131,7 @@ const One = ({ id }: { id: string }) => {
         [t('issuers.bound'), lines(boundToText(i.bound_claims)).join(', ')],
         [t('issuers.client_id'), i.client_id && <Ref of="clients" value={i.client_id} />],
       ]}
-      tabs={[settingsTab(<Edit now={i} exists key={JSON.stringify(i)} />)]}
+      tabs={[settingsTab(<Edit now={i} exists />)]}
     >
       <Check intro={t('issuers.check_help')} act={() => call('post', '/admin/v1/trusted-issuers/{id}/check', { path })} />
     </RecordPage>
@@ -140,7 +141,7 @@ const One = ({ id }: { id: string }) => {
 const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     issuer: now.issuer ?? '',
     kind: now.kind ?? 'jwt',
     enabled: now.enabled ?? true,
@@ -169,7 +170,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
     shares_subjects_with: now.shares_subjects_with ?? '',
     client_id: now.client_id ?? '',
     client_mapping: clientRulesToText(now.client_mapping),
-  })
+  }))
   const v = form.values
   const saml = v.kind === 'saml'
   const name = (!saml && v.name) || v.issuer
@@ -207,139 +208,126 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
   const save = useAct(
     () =>
       exists
-        ? call('patch', '/admin/v1/trusted-issuers/{id}', { path, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/trusted-issuers/{id}', { path, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/trusted-issuers', { body: { ...bodyOf(v), issuer: v.issuer, ...(name === v.issuer ? {} : { name }) } }),
     lists,
     () => exists || go(`/issuers/${path.id}`),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Section title={t('issuers.who')}>
-          <Stack>
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput
-                label={t('issuers.issuer')}
-                description={t('issuers.issuer_help')}
-                required
-                disabled={exists}
-                {...form.text('issuer')}
+    <Form of={form} act={save}>
+      <Section title={t('issuers.who')}>
+        <Stack>
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput
+              label={t('issuers.issuer')}
+              description={t('issuers.issuer_help')}
+              required
+              disabled={exists}
+              {...form.text('issuer')}
+            />
+            <NativeSelect
+              label={t('providers.kind')}
+              description={t('issuers.kind_help')}
+              disabled={exists}
+              data={(['jwt', 'saml'] as const).map((value) => ({ value, label: t(`issuers.kind.${value}`) }))}
+              {...form.text('kind')}
+            />
+          </SimpleGrid>
+          {saml ? (
+            <>
+              <Textarea
+                label={t('providers.metadata')}
+                description={t('providers.metadata_help')}
+                autosize
+                minRows={2}
+                maxRows={8}
+                {...form.text('metadata')}
               />
-              <NativeSelect
-                label={t('providers.kind')}
-                description={t('issuers.kind_help')}
-                disabled={exists}
-                data={(['jwt', 'saml'] as const).map((value) => ({ value, label: t(`issuers.kind.${value}`) }))}
-                value={v.kind}
-                onChange={(e) => form.set('kind', e.currentTarget.value as 'jwt')}
-              />
-            </SimpleGrid>
-            {saml ? (
-              <>
-                <Textarea
-                  label={t('providers.metadata')}
-                  description={t('providers.metadata_help')}
-                  autosize
-                  minRows={2}
-                  maxRows={8}
-                  {...form.text('metadata')}
-                />
-                <Textarea label={t('issuers.certificates')} autosize minRows={2} maxRows={8} {...form.text('certificates')} />
-              </>
-            ) : (
-              <>
-                <TextInput label={t('issuers.name')} description={t('issuers.name_help')} disabled={exists} {...form.text('name')} />
-                <TextInput label={t('issuers.keys_at')} description={t('issuers.keys_at_help')} type="url" {...form.text('jwks_uri')} />
-                <Textarea label={t('issuers.pem')} autosize minRows={2} maxRows={8} {...form.text('pem')} />
-              </>
-            )}
-            {!exists && <Switch label={t('common.enabled')} description={t('issuers.enabled_help')} {...form.flag('enabled')} />}
-          </Stack>
-        </Section>
-        <Section title={t('issuers.private')} intro={t('issuers.private_help')}>
-          <Stack>
-            <TLSFields text={form.text} now={now} />
-            <PasswordInput
-              label={t('issuers.token')}
-              description={now.has_bearer_token ? t('issuers.token_kept') : undefined}
-              autoComplete="new-password"
-              disabled={v.remove_token}
-              {...form.text('bearer_token')}
-            />
-            {now.has_bearer_token && <Checkbox label={t('issuers.token_remove')} {...form.flag('remove_token')} />}
-            <TextInput label={t('issuers.token_file')} description={t('issuers.token_file_help')} {...form.text('bearer_token_file')} />
-          </Stack>
-        </Section>
-        <Section title={t('issuers.gives')}>
-          <Stack>
-            {!saml && <Checkbox label={t('issuers.exchange')} {...form.flag('token_exchange')} />}
-            {!saml && <Checkbox label={t('issuers.one_time')} {...form.flag('one_time')} />}
-            <ListPicker
-              of="scopes"
-              label={t('issuers.scopes')}
-              placeholder={v.scopes.length ? '' : t('managers.all_grants')}
-              {...form.pick('scopes')}
-            />
-            <ListPicker
-              of="clients"
-              label={t('issuers.clients')}
-              placeholder={v.clients.length ? '' : t('managers.all_grants')}
-              {...form.pick('clients')}
-            />
-            <Textarea
-              label={t('issuers.bound')}
-              description={t('issuers.bound_help')}
-              placeholder="repository = acme/web"
-              autosize
-              minRows={2}
-              {...form.text('bound_claims')}
-            />
-            <TagsInput label={t('issuers.audiences')} description={t('issuers.audiences_help')} {...form.pick('audiences')} />
-            <DurationInput label={t('issuers.lifetime')} {...form.pick('max_lifetime')} />
-          </Stack>
-        </Section>
-        <Section title={t('issuers.workloads')} intro={t('issuers.workloads_help')}>
-          <Stack>
-            <Picker of="clients" label={t('issuers.client_id')} {...form.pick('client_id')} />
-            <Textarea
-              label={t('issuers.client_mapping')}
-              description={t('issuers.client_mapping_help')}
-              placeholder="billing: /kubernetes.io/namespace = billing"
-              autosize
-              minRows={2}
-              {...form.text('client_mapping')}
-            />
-          </Stack>
-        </Section>
-        <Section title={t('issuers.subjects')}>
-          <Stack>
-            <Checkbox label={t('issuers.map_to_user')} {...form.flag('map_to_user')} />
-            {!saml && <TextInput label={t('issuers.subject_claim')} placeholder="sub" {...form.text('subject_claim')} />}
-            <Picker
-              of="issuers"
-              label={t('issuers.shares')}
-              description={t('issuers.shares_help')}
-              {...form.pick('shares_subjects_with')}
-            />
-            <Textarea
-              label={t('stores.claims')}
-              description={t('stores.mapping_help')}
-              autosize
-              minRows={2}
-              {...form.text('claim_mapping')}
-            />
-            <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
-            <RoleMappingInput label={t('issuers.roles')} {...form.pick('role_mapping')} />
-            <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
-          </Stack>
-        </Section>
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+              <Textarea label={t('issuers.certificates')} autosize minRows={2} maxRows={8} {...form.text('certificates')} />
+            </>
+          ) : (
+            <>
+              <TextInput label={t('issuers.name')} description={t('issuers.name_help')} disabled={exists} {...form.text('name')} />
+              <TextInput label={t('issuers.keys_at')} description={t('issuers.keys_at_help')} type="url" {...form.text('jwks_uri')} />
+              <Textarea label={t('issuers.pem')} autosize minRows={2} maxRows={8} {...form.text('pem')} />
+            </>
+          )}
+          {!exists && <Switch label={t('common.enabled')} description={t('issuers.enabled_help')} {...form.flag('enabled')} />}
+        </Stack>
+      </Section>
+      <Section title={t('issuers.private')} intro={t('issuers.private_help')}>
+        <Stack>
+          <TLSFields text={form.text} now={now} />
+          <PasswordInput
+            label={t('issuers.token')}
+            description={now.has_bearer_token ? t('issuers.token_kept') : undefined}
+            autoComplete="new-password"
+            disabled={v.remove_token}
+            {...form.text('bearer_token')}
+          />
+          {now.has_bearer_token && <Checkbox label={t('issuers.token_remove')} {...form.flag('remove_token')} />}
+          <TextInput label={t('issuers.token_file')} description={t('issuers.token_file_help')} {...form.text('bearer_token_file')} />
+        </Stack>
+      </Section>
+      <Section title={t('issuers.gives')}>
+        <Stack>
+          {!saml && <Checkbox label={t('issuers.exchange')} {...form.flag('token_exchange')} />}
+          {!saml && <Checkbox label={t('issuers.one_time')} {...form.flag('one_time')} />}
+          <ListPicker
+            of="scopes"
+            label={t('issuers.scopes')}
+            placeholder={v.scopes.length ? '' : t('managers.all_grants')}
+            {...form.pick('scopes')}
+          />
+          <ListPicker
+            of="clients"
+            label={t('issuers.clients')}
+            placeholder={v.clients.length ? '' : t('managers.all_grants')}
+            {...form.pick('clients')}
+          />
+          <Textarea
+            label={t('issuers.bound')}
+            description={t('issuers.bound_help')}
+            placeholder="repository = acme/web"
+            autosize
+            minRows={2}
+            {...form.text('bound_claims')}
+          />
+          <TagsInput label={t('issuers.audiences')} description={t('issuers.audiences_help')} {...form.pick('audiences')} />
+          <DurationInput label={t('issuers.lifetime')} {...form.pick('max_lifetime')} />
+        </Stack>
+      </Section>
+      <Section title={t('issuers.workloads')} intro={t('issuers.workloads_help')}>
+        <Stack>
+          <Picker of="clients" label={t('issuers.client_id')} {...form.pick('client_id')} />
+          <Textarea
+            label={t('issuers.client_mapping')}
+            description={t('issuers.client_mapping_help')}
+            placeholder="billing: /kubernetes.io/namespace = billing"
+            autosize
+            minRows={2}
+            {...form.text('client_mapping')}
+          />
+        </Stack>
+      </Section>
+      <Section title={t('issuers.subjects')}>
+        <Stack>
+          <Checkbox label={t('issuers.map_to_user')} {...form.flag('map_to_user')} />
+          {!saml && <TextInput label={t('issuers.subject_claim')} placeholder="sub" {...form.text('subject_claim')} />}
+          <Picker of="issuers" label={t('issuers.shares')} description={t('issuers.shares_help')} {...form.pick('shares_subjects_with')} />
+          <Textarea
+            label={t('stores.claims')}
+            description={t('stores.mapping_help')}
+            autosize
+            minRows={2}
+            {...form.text('claim_mapping')}
+          />
+          <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
+          <RoleMappingInput label={t('issuers.roles')} {...form.pick('role_mapping')} />
+          <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }

@@ -1,17 +1,20 @@
 import { Button, Checkbox, FileInput, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
 import { Check } from '../parts/check'
-import { useForm } from '../parts/form'
+import { useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { Delete, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
 import { RoleMappingInput } from '../parts/rows-input'
+import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
 const lists = ['realms'] as const
@@ -71,11 +74,8 @@ const New = () => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const realm = useQuery({
-    queryKey: ['realms', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/kerberos-realms/{id}', { path, signal }),
-  })
-  if (!realm.isSuccess) return <Unloaded query={realm} title={id} back={back} />
+  const realm = useGet(['realms', id], '/admin/v1/kerberos-realms/{id}', { path })
+  if (!isLoaded(realm)) return <Unloaded query={realm} title={id} back={back} />
   const r = realm.data
   const warning = { title: r.name, text: t('kerberos.delete_help'), changes: lists }
   return (
@@ -100,7 +100,7 @@ const One = ({ id }: { id: string }) => {
         [t('kerberos.user_store'), r.user_store && <Ref of="stores" value={r.user_store} />],
         [t('common.created'), moment(t, r.created_at)],
       ]}
-      tabs={[settingsTab(<Edit now={r} exists key={JSON.stringify(r)} />)]}
+      tabs={[settingsTab(<Edit now={r} exists />)]}
     >
       <Check intro={t('kerberos.check_help')} act={() => call('post', '/admin/v1/kerberos-realms/{id}/check', { path })} />
     </RecordPage>
@@ -112,8 +112,8 @@ const base64 = async (file: File) => btoa(String.fromCharCode(...new Uint8Array(
 const Edit = ({ now, exists }: { now: Partial<Realm>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const [keytab, setKeytab] = useState<File | null>(null)
-  const form = useForm({
+  const [file, setFile] = useState<File | null>(null)
+  const form = useEdit(now, (now) => ({
     name: now.name ?? '',
     enabled: now.enabled ?? true,
     services: now.services ?? [],
@@ -122,27 +122,26 @@ const Edit = ({ now, exists }: { now: Partial<Realm>; exists?: boolean }) => {
     spnego: now.spnego ?? false,
     domain_sid: now.domain_sid ?? '',
     role_mapping: now.role_mapping ?? [],
-  })
+    keytab: '',
+  }))
   const v = form.values
   const path = { id: idOf(v.name) }
-  const bodyOf = (x: typeof v) => ({ ...x, user_store: x.user_store || undefined, domain_sid: x.domain_sid || undefined })
+  const bodyOf = (x: typeof v) => ({
+    ...x,
+    keytab: x.keytab || undefined,
+    user_store: x.user_store || undefined,
+    domain_sid: x.domain_sid || undefined,
+  })
   const save = useAct(
-    async () => {
-      const file = keytab && { keytab: await base64(keytab) }
-      return exists
-        ? call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { ...form.patch(bodyOf), ...file } })
-        : call('post', '/admin/v1/kerberos-realms', { body: { ...bodyOf(v), ...file } })
-    },
+    () =>
+      exists
+        ? call('patch', '/admin/v1/kerberos-realms/{id}', { path, ...form.edit(bodyOf) })
+        : call('post', '/admin/v1/kerberos-realms', { body: bodyOf(v) }),
     lists,
     () => exists || go(kinds.realms.page(v.name)),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
+    <Form of={form} act={save}>
       <Section title={t('stores.where')}>
         <Stack>
           <TextInput label={t('kerberos.realm')} description={t('kerberos.realm_help')} required disabled={exists} {...form.text('name')} />
@@ -152,8 +151,12 @@ const Edit = ({ now, exists }: { now: Partial<Realm>; exists?: boolean }) => {
             description={t('kerberos.keytab_help')}
             required={!exists && v.services.length > 0}
             placeholder={exists ? t('managers.secret_kept') : t('common.choose_file')}
-            value={keytab}
-            onChange={setKeytab}
+            value={v.keytab ? file : null}
+            error={form.errorOf('keytab')}
+            onChange={async (chosen) => {
+              setFile(chosen)
+              form.set('keytab', chosen ? await base64(chosen) : '')
+            }}
           />
           <ListPicker of="realms" label={t('kerberos.trusted')} description={t('kerberos.trusted_help')} {...form.pick('trusted_realms')} />
           <Picker of="stores" label={t('kerberos.user_store')} {...form.pick('user_store')} />
@@ -161,9 +164,9 @@ const Edit = ({ now, exists }: { now: Partial<Realm>; exists?: boolean }) => {
           <TextInput label={t('kerberos.domain_sid')} {...form.text('domain_sid')} />
           <RoleMappingInput label={t('kerberos.roles')} {...form.pick('role_mapping')} />
           {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
-          <Submit error={form.rest} busy={save.isPending} />
+          <Submit />
         </Stack>
       </Section>
-    </form>
+    </Form>
   )
 }

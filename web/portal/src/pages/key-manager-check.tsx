@@ -2,10 +2,14 @@ import { Alert, Anchor, Badge, Button, Code, Group, PasswordInput, Stack, TagsIn
 import { useEffect, useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { useForm } from '../parts/form'
+import { useAct } from '../parts/act'
 import { Steps } from '../parts/check'
 import { awaitReturn, checkReturnURI } from '../parts/check-return'
-import { Failure, Rows, Section, useAct } from '../parts/parts'
+import { Failure } from '../parts/failure'
+import { useForm } from '../parts/form'
+import { Rows } from '../parts/listing'
+import { isObject } from '../parts/merge'
+import { Section } from '../parts/parts'
 import { useWork } from '../parts/work'
 import { useText } from '../text/text'
 
@@ -13,13 +17,11 @@ type Finding = components['schemas']['Finding']
 type SignIn = components['schemas']['CheckSignIn']
 type Patch = Record<string, unknown>
 
-const isPatch = (value: unknown): value is Patch => typeof value === 'object' && value !== null && !Array.isArray(value)
-
 /** merge joins two merge patches that delete nothing. */
 const merge = (a: Patch, b: Patch): Patch =>
   Object.entries(b).reduce((all, [name, value]) => {
     const old = all[name]
-    return { ...all, [name]: isPatch(old) && isPatch(value) ? merge(old, value) : value }
+    return { ...all, [name]: isObject(old) && isObject(value) ? merge(old, value) : value }
   }, a)
 
 /** outcomeOf tells a limitation, which keeps no token from working, from a fault. */
@@ -190,7 +192,7 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
             <Failure error={save.error} />
             {mayChange && (
               <Group mt="xs">
-                <Button size="xs" loading={save.isPending} onClick={() => save.mutate()}>
+                <Button size="xs" {...save.button()}>
                   {t('managers.check_save')}
                 </Button>
               </Group>

@@ -17,17 +17,21 @@ import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
 import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
+import { useAct, type Sure } from '../parts/act'
 import { ClaimsTrial } from '../parts/claims'
+import { Failure } from '../parts/failure'
 import { Fields, type Field, type Values } from '../parts/fields'
-import { sure, useForm } from '../parts/form'
-import { builtIn, idOf, pairsOf, pairsToText } from '../parts/mapping'
-import { Failure, Section, Submit, useAct, type Sure } from '../parts/parts'
+import { useEdit, useForm } from '../parts/form'
+import { builtIn, idOf, onlyPairs, pairsOf, pairsToText } from '../parts/mapping'
+import { isSame } from '../parts/merge'
+import { Section } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
-import { useQuestion } from '../parts/question'
+import { ask } from '../parts/question'
 import { kinds } from '../parts/references'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
-import { SigningAlgSelect } from '../parts/signing-alg'
 import { SessionContext } from '../parts/session'
+import { SigningAlgSelect } from '../parts/signing-alg'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 import { HandlingInput, handlingOf, handlingToRows, LimitsInput, limitsOf, limitsToRows } from './key-manager-rules'
 
@@ -97,11 +101,15 @@ const valuesOf = (m: Manager) => ({
   constraints: limitsToRows(m.constraints),
   ...tlsValues(m),
 })
-type Form = ReturnType<typeof useForm<ReturnType<typeof valuesOf>>>
+type Input = ReturnType<typeof useForm<ReturnType<typeof valuesOf>>>
 
-const claimRulesOf = (v: Form['values']) => ({ ...readingOf(v), subject_claim: v.subject_claim, claim_mappings: pairsOf(v.claim_mappings) })
+const claimRulesOf = (v: Input['values']) => ({
+  ...readingOf(v),
+  subject_claim: v.subject_claim,
+  claim_mappings: pairsOf(v.claim_mappings, 'claim_mappings'),
+})
 
-const bodyOf = (v: Form['values'], now: Manager) => {
+const bodyOf = (v: Input['values'], now: Manager) => {
   const { display_name, description, enabled, grant_types, registration, token_generation, out_of_band } = v
   const common = {
     display_name,
@@ -131,15 +139,6 @@ const bodyOf = (v: Form['values'], now: Manager) => {
   }
 }
 
-/** useGlobalQuestion returns `confirm`, which asks before a global key manager is created. See useQuestion. */
-const useGlobalQuestion = () => {
-  const t = useText()
-  const { ask, dialog } = useQuestion()
-  const confirm = () =>
-    ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
-  return { confirm, dialog }
-}
-
 const namingClaims = ['client_claims', 'user_claims', 'subject_claim'] // changing one refuses the server's earlier tokens
 
 export type Part = 'settings' | 'connection' | 'tokens' | 'developers'
@@ -148,30 +147,26 @@ type Props = { now: Manager; part: Part; connector?: Connector; readOnly: boolea
 /** ManagerForm edits one part of a key manager's settings. */
 export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
   const t = useText()
-  const form = useForm(valuesOf(now))
-  const question = useQuestion()
+  const form = useEdit(now, valuesOf)
   const save = useAct(
-    async (query: Sure) => {
-      const body = form.patch((v) => bodyOf(v, now))
-      if (namingClaims.some((member) => member in body) && !query.confirm_lockout) {
-        await question.ask({
-          title: t('managers.claims_change'),
-          body: <Text>{t('managers.claims_warning')}</Text>,
-          label: t('managers.claims_change'),
-        })
-      }
-      return call('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, body, asksAlways: true })
+    (query: Sure) => {
+      const edit = form.edit((v) => bodyOf(v, now))
+      const isRenaming = namingClaims.some((member) => member in edit.body) && !query.confirm_lockout
+      const title = t('managers.claims_change')
+      const before = async () => isRenaming && ask({ title, body: <Text>{t('managers.claims_warning')}</Text>, label: title })
+      return call('patch', '/admin/v1/key-managers/{id}', {
+        path: { id: idOf(form.values.name) },
+        query,
+        ...edit,
+        before,
+        asksAlways: true,
+      })
     },
     ['managers'],
   )
-  const again = sure(save.error)
+
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(again, { onError: form.setProblem })
-      }}
-    >
+    <Form of={form} act={save}>
       <Box component="fieldset" disabled={readOnly} p={0} m={0} bd={0} miw={0}>
         <Stack>
           {part === 'settings' && <General form={form} external={now.type !== builtIn} />}
@@ -195,11 +190,10 @@ export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
             </>
           )}
           {/* The button repeats an error, because its field may be on another tab. */}
-          {!readOnly && <Submit error={save.error} busy={save.isPending} label={again.confirm_lockout && t('managers.confirm')} />}
+          {!readOnly && <Submit error={save.error} />}
         </Stack>
       </Box>
-      {question.dialog}
-    </form>
+    </Form>
   )
 }
 
@@ -215,7 +209,7 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
   const [found, setFound] = useState<Manager & { recognised?: string }>({})
   const type = chosen ?? found.type ?? 'oidc'
   const [isOpen, setOpen] = useState(false)
-  const question = useGlobalQuestion()
+
   const connectorOf = (type?: string) => connectors.find((c) => c.type === type)
   const connector = connectorOf(type)
   const better = found.recognised !== type && connectorOf(found.recognised)
@@ -224,7 +218,7 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
   const discover = async (wanted: string | undefined) => {
     const next = await call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type: wanted, ...tlsOf(v) } })
     const [before, after] = [found, next].map((m) => valuesOf({ ...m, name, display_name: '' }))
-    const isSame = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)
+
     const learned = (Object.keys(after) as (keyof typeof v)[]).filter(
       (key) => isSame(v[key], before[key]) && !isSame(after[key], before[key]),
     )
@@ -244,19 +238,21 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
   const load = useAct(discover, [], undefined, 'managers.loaded')
   const create = useAct(
     async () => {
+      load.reset()
       const fresh = v.well_known_url && !isLoaded ? await discover(chosen) : undefined
       if (fresh?.next.warnings?.length) throw null // the page shows them, and the next press saves
       const values = fresh?.values ?? v
-      if (values.global) await question.confirm()
+      const before = async () =>
+        values.global &&
+        ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
       const kind = fresh?.next.type ?? type
       const body = { ...bodyOf(values, { ...(fresh?.next ?? found), type: kind }), name: v.name, type: kind }
-      return call('post', '/admin/v1/key-managers', { body: body as never })
+      return call('post', '/admin/v1/key-managers', { body: body as never, before })
     },
     ['managers'],
     () => go(kinds.managers.page(v.name), { state: { isNew: true } }),
   )
   const fail = (error: unknown) => {
-    form.setProblem(error)
     const isInSight = ['', 'url', 'name', ...main.map((f) => `connection.${f.name}`)]
     if (error instanceof Problem && !isInSight.includes(error.field)) setOpen(true)
   }
@@ -266,13 +262,7 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
   }
   const main = connector?.connection.filter((f, i) => f.required || i < mainFields) ?? []
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        load.reset()
-        create.mutate(undefined, { onError: fail })
-      }}
-    >
+    <Form of={form} act={create} onError={fail}>
       <Stack>
         {better && (
           <Alert color="blue" role="note">
@@ -342,14 +332,13 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
             </Stack>
           )}
         </details>
-        <Submit error={load.error ?? create.error} busy={create.isPending} />
+        <Submit error={load.error ?? create.error} />
       </Stack>
-      {question.dialog}
-    </form>
+    </Form>
   )
 }
 
-const General = ({ form, external, isNew }: { form: Form; external: boolean; isNew?: boolean }) => {
+const General = ({ form, external, isNew }: { form: Input; external: boolean; isNew?: boolean }) => {
   const t = useText()
   const { cluster, tenant } = useContext(SessionContext)
   const mayShare = cluster && tenant === 'default'
@@ -367,7 +356,7 @@ const General = ({ form, external, isNew }: { form: Form; external: boolean; isN
   )
 }
 
-type ConnectionProps = { form: Form; fields: Field[]; exists?: boolean }
+type ConnectionProps = { form: Input; fields: Field[]; exists?: boolean }
 
 const ConnectionFields = ({ form, fields, exists }: ConnectionProps) => {
   const v = form.values
@@ -396,7 +385,7 @@ const Connection = (props: ConnectionProps) => {
   )
 }
 
-const PrivateServer = ({ form, now }: { form: Form; now?: Manager }) => (
+const PrivateServer = ({ form, now }: { form: Input; now?: Manager }) => (
   <Section title={useText()('issuers.private')}>
     <Stack>
       <TLSFields text={form.text} now={now} />
@@ -404,7 +393,7 @@ const PrivateServer = ({ form, now }: { form: Form; now?: Manager }) => (
   </Section>
 )
 
-const Limits = ({ form, connector }: { form: Form; connector?: Connector }) => {
+const Limits = ({ form, connector }: { form: Input; connector?: Connector }) => {
   const t = useText()
   return (
     connector &&
@@ -417,7 +406,7 @@ const Limits = ({ form, connector }: { form: Form; connector?: Connector }) => {
 }
 
 /** Endpoints edits the endpoints. With `reloadsAs`, the key manager's type, it offers to discover them again. */
-const Endpoints = ({ form, reloadsAs: type }: { form: Form; reloadsAs?: string }) => {
+const Endpoints = ({ form, reloadsAs: type }: { form: Input; reloadsAs?: string }) => {
   const t = useText()
   const v = form.values
   const tls = v.client_key ? tlsOf(v) : { ca_certificates: v.ca_certificates } // discovery cannot use a stored key
@@ -433,7 +422,7 @@ const Endpoints = ({ form, reloadsAs: type }: { form: Form; reloadsAs?: string }
         {type && (
           <Group align="flex-end" gap="xs">
             <TextInput label={t('managers.url')} type="url" flex="1 1 16rem" {...form.text('well_known_url')} />
-            <Button variant="default" disabled={!v.well_known_url} loading={reload.isPending} onClick={() => reload.mutate()}>
+            <Button variant="default" disabled={!v.well_known_url} {...reload.button()}>
               {t('managers.reload')}
             </Button>
           </Group>
@@ -456,7 +445,7 @@ const Endpoints = ({ form, reloadsAs: type }: { form: Form; reloadsAs?: string }
   )
 }
 
-const Tokens = ({ form }: { form: Form }) => {
+const Tokens = ({ form }: { form: Input }) => {
   const t = useText()
   const uses = (['direct', 'exchanged', 'both'] as const).map((value) => ({ value, label: t(`managers.use.${value}`) }))
   return (
@@ -486,7 +475,7 @@ const Tokens = ({ form }: { form: Form }) => {
   )
 }
 
-const Claims = ({ form, connector }: { form: Form; connector?: Connector }) => {
+const Claims = ({ form, connector }: { form: Input; connector?: Connector }) => {
   const t = useText()
   return (
     <Section title={t('managers.claims')} intro={t('managers.claims_help')}>
@@ -526,13 +515,15 @@ const Claims = ({ form, connector }: { form: Form; connector?: Connector }) => {
           autosize
           {...form.text('claim_mappings')}
         />
-        <ClaimsTrial rules={{ type: connector?.type, ...claimRulesOf(form.values) }} />
+        <ClaimsTrial
+          rules={{ type: connector?.type, ...claimRulesOf({ ...form.values, claim_mappings: onlyPairs(form.values.claim_mappings) }) }}
+        />
       </Stack>
     </Section>
   )
 }
 
-const Developers = ({ form, exists }: { form: Form; exists?: boolean }) => {
+const Developers = ({ form, exists }: { form: Input; exists?: boolean }) => {
   const t = useText()
   const { name, permissions, grant_types } = form.values
   const preview = useAct(
@@ -569,7 +560,7 @@ const Developers = ({ form, exists }: { form: Form; exists?: boolean }) => {
             <ListPicker of="roles" label={t('users.roles')} value={permissions.roles} onChange={(roles) => permit({ roles })} />
             {exists && (
               <Group>
-                <Button variant="default" loading={preview.isPending} onClick={() => preview.mutate()}>
+                <Button variant="default" {...preview.button()}>
                   {t('managers.preview')}
                 </Button>
               </Group>

@@ -2,6 +2,7 @@ import { NativeSelect, TagsInput, TextInput } from '@mantine/core'
 import type { components } from '../api/schema'
 import { DurationInput } from '../parts/duration'
 import type { Field } from '../parts/fields'
+import { wholeOf } from '../parts/parse'
 import { RowsInput, type Bound } from '../parts/rows-input'
 import { useText } from '../text/text'
 
@@ -14,7 +15,7 @@ type Handling = { kind: keyof typeof examples; value: string; order: string }
 
 export const handlingToRows = (rules: Manager['token_handling'] = []) =>
   rules.map(({ kind, value, order }): Handling => ({ kind, value, order: String(order ?? '') }))
-export const handlingOf = (rows: Handling[]) => rows.map((row) => ({ ...row, order: row.order ? Number(row.order) : undefined }))
+export const handlingOf = (rows: Handling[]) => rows.map((row) => ({ ...row, order: wholeOf('token_handling', row.order, true) }))
 
 /** HandlingInput edits the rules that recognise a key manager's opaque tokens. */
 export const HandlingInput = (bound: Bound<Handling>) => {

@@ -3,13 +3,18 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link, Route, Switch as Routes, useSearch } from 'wouter'
 import { call, root } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
+import { useAct } from '../parts/act'
 import { BinLink } from '../parts/bin'
 import { Check } from '../parts/check'
+import { Danger, Once } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { Listing, Rows } from '../parts/listing'
 import { builtIn, idOf } from '../parts/mapping'
-import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, useAct, type Back } from '../parts/parts'
-import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Loading, Page, Section, State, type Back } from '../parts/parts'
+import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { managerName } from '../parts/references'
 import { SessionContext } from '../parts/session'
 import { Signals } from '../parts/signals'
@@ -146,7 +151,7 @@ const Settle = ({ of: e }: { of: components['schemas']['PendingChange'] }) => {
   return (
     <>
       <Group gap={4} justify="flex-end">
-        <Button variant="subtle" size="compact-sm" loading={retry.isPending} onClick={() => retry.mutate()}>
+        <Button variant="subtle" size="compact-sm" {...retry.button()}>
           {t('managers.pending_retry')}
         </Button>
         <Danger
@@ -168,7 +173,7 @@ const New = () => {
   const t = useText()
   const name = new URLSearchParams(useSearch()).get('name') ?? ''
   const connectors = useConnectors()
-  if (!connectors.isSuccess) return <Unloaded query={connectors} title={t('managers.new')} back={back} />
+  if (!isLoaded(connectors)) return <Unloaded query={connectors} title={t('managers.new')} back={back} />
   return (
     <Page title={t('managers.new')} intro={t('managers.url_intro')} back={back}>
       <NewManagerForm name={name} connectors={connectors.data.filter((c) => c.type !== builtIn)} />
@@ -182,11 +187,8 @@ const One = ({ id }: { id: string }) => {
   const path = { id }
   const connectors = useConnectors()
   const [isNew] = useState(Boolean((history.state as { isNew?: boolean } | null)?.isNew))
-  const manager = useQuery({
-    queryKey: ['managers', id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path, signal }),
-  })
-  if (!manager.isSuccess) return <Unloaded query={manager} title={id} back={back} />
+  const manager = useGet(['managers', id], '/admin/v1/key-managers/{id}', { path })
+  if (!isLoaded(manager)) return <Unloaded query={manager} title={id} back={back} />
   if (connectors.isPending) return <Loading />
   const m = manager.data
   const title = managerName(t, m.name, m.display_name)
@@ -195,7 +197,7 @@ const One = ({ id }: { id: string }) => {
   const mayChange = !m.global || (cluster && tenant === 'default')
   const everywhere = m.global && t('managers.delete_global')
   const uses = <Uses of={['managers', id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} />
-  const form = (part: Part) => <ManagerForm key={JSON.stringify(m)} part={part} now={m} connector={connector} readOnly={!mayChange} />
+  const form = (part: Part) => <ManagerForm part={part} now={m} connector={connector} readOnly={!mayChange} />
   const offered = offers
     .filter((offer) => m[offer])
     .map((offer) => t(`managers.${offer}`))
@@ -289,7 +291,7 @@ const One = ({ id }: { id: string }) => {
           label: 'tab.signals',
           content: (
             <>
-              {external && m.issuer && <Signals of="managers" id={id} now={m} key={JSON.stringify(m.signals)} />}
+              {external && m.issuer && <Signals of="managers" id={id} now={m} />}
               <NotifyCredential id={id} />
             </>
           ),
@@ -339,7 +341,7 @@ const RemoteScopes = ({ id, mayCopy }: { id: string; mayCopy: boolean }) => {
   const t = useText()
   const sync = useAct((method: 'get' | 'post') => call(method, '/admin/v1/key-managers/{id}/scopes', { path: { id } }), [])
   const button = (method: 'get' | 'post') => (
-    <Button variant="light" loading={sync.isPending && sync.variables === method} onClick={() => sync.mutate(method)}>
+    <Button variant="light" {...sync.button(method)}>
       {t(`managers.scopes_${method}`)}
     </Button>
   )
@@ -386,7 +388,7 @@ const NotifyCredential = ({ id }: { id: string }) => {
       title={t('managers.notify')}
       intro={t('managers.notify_help')}
       actions={
-        <Button variant="light" loading={make.isPending} onClick={() => make.mutate()}>
+        <Button variant="light" {...make.button()}>
           {t('managers.notify_make')}
         </Button>
       }

@@ -2,8 +2,14 @@ import { Badge, Box, Button, Checkbox, Code, Group, NativeSelect, Stack, Text, T
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
-import { Dialog, Failure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { useGet } from '../api/queries'
+import { useAct } from '../parts/act'
+import { Dialog } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { Rows } from '../parts/listing'
+import { Loading, Page, Section } from '../parts/parts'
 import { Rotation } from '../parts/rotation'
+import { Form, Submit } from '../parts/submit'
 import { moment, useText, type Text as Texts } from '../text/text'
 
 const colours = { next: 'blue', active: 'green', retired: 'gray', revoked: 'red' } as const
@@ -80,10 +86,7 @@ export default Keys
 /** Saml lists the tenant's SAML keys. They exist once the SAML metadata has been requested. */
 const Saml = () => {
   const t = useText()
-  const keys = useQuery({
-    queryKey: ['saml-keys'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/saml-keys', { query: { limit: 1000 }, signal }),
-  })
+  const keys = useGet(['saml-keys'], '/admin/v1/saml-keys', { query: { limit: 1000 } })
   if (keys.isError) return <Failure error={keys.error} />
   if (!keys.data?.items.length) return null
   const rotate = (
@@ -209,10 +212,7 @@ const Rotate = ({ algs, external, onClose }: { algs: Key['alg'][]; external: boo
   const [alg, setAlg] = useState<Key['alg']>(algs.includes('ES256') ? 'ES256' : algs[0])
   const [emergency, setEmergency] = useState(false)
   const [chosen, setChosen] = useState('')
-  const signers = useQuery({
-    queryKey: ['signers'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/signers', { query: { limit: 1000 }, signal }),
-  })
+  const signers = useGet(['signers'], '/admin/v1/signers', { query: { limit: 1000 } })
   const offered = (signers.data?.items ?? []).filter((s) => s.algs.includes(alg))
   const signer = offered.find((s) => s.name === chosen)?.name // the choice may not support another algorithm
   const choices = offered.map((s) => ({ value: s.name, label: s.available ? s.name : t('keys.signer_down', { name: s.name }) }))
@@ -232,33 +232,26 @@ const Rotate = ({ algs, external, onClose }: { algs: Key['alg'][]; external: boo
           </Group>
         </Stack>
       ) : (
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            rotate.mutate()
-          }}
-        >
-          <Stack>
-            <Text>{t('keys.rotate_help')}</Text>
+        <Form act={rotate}>
+          <Text>{t('keys.rotate_help')}</Text>
+          <NativeSelect
+            label={t('keys.alg')}
+            data={algs}
+            value={alg}
+            onChange={(e) => setAlg(e.currentTarget.value as Key['alg'])}
+            data-autofocus
+          />
+          {(external || offered.length > 1) && (
             <NativeSelect
-              label={t('keys.alg')}
-              data={algs}
-              value={alg}
-              onChange={(e) => setAlg(e.currentTarget.value as Key['alg'])}
-              data-autofocus
+              label={t('keys.signer')}
+              data={[{ value: '', label: t('keys.signer_keep') }, ...choices]}
+              value={signer ?? ''}
+              onChange={(e) => setChosen(e.currentTarget.value)}
             />
-            {(external || offered.length > 1) && (
-              <NativeSelect
-                label={t('keys.signer')}
-                data={[{ value: '', label: t('keys.signer_keep') }, ...choices]}
-                value={signer ?? ''}
-                onChange={(e) => setChosen(e.currentTarget.value)}
-              />
-            )}
-            <Checkbox label={t('keys.emergency')} checked={emergency} onChange={(e) => setEmergency(e.currentTarget.checked)} />
-            <Submit error={rotate.error} busy={rotate.isPending} label={t('keys.rotate')} />
-          </Stack>
-        </form>
+          )}
+          <Checkbox label={t('keys.emergency')} checked={emergency} onChange={(e) => setEmergency(e.currentTarget.checked)} />
+          <Submit label={t('keys.rotate')} />
+        </Form>
       )}
     </Dialog>
   )

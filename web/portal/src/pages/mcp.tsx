@@ -1,16 +1,20 @@
 import { Anchor, Autocomplete, Button, Checkbox, CloseButton, Group, Stack, Text, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
 import { base, call, Problem, root } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { useForm, words } from '../parts/form'
+import { useAct } from '../parts/act'
+import { useEdit } from '../parts/form'
 import { idOf } from '../parts/mapping'
+import { isSame } from '../parts/merge'
 import { findMissing, MissingNames, replaceWord } from '../parts/missing'
-import { Copyable, Section, Submit, useAct } from '../parts/parts'
+import { words } from '../parts/parse'
+import { Copyable, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { SessionContext, useOwns, useRights } from '../parts/session'
 import { quote } from '../parts/snippets'
+import { Form, Submit } from '../parts/submit'
 import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
 import { aboutBody, AboutFields, aboutOf, accessBody, AccessFields, accessOf, OwnerOnly } from './api-access'
@@ -34,8 +38,7 @@ const createScope = async (name: string, api: string) => {
   }
 }
 
-const usePolicy = () =>
-  useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+const usePolicy = () => useGet(['registration'], '/admin/v1/registration-policy')
 
 const operationOf = ({ method, name, scopes }: Rule) => ({
   ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }),
@@ -49,7 +52,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const [, go] = useLocation()
   const isOwner = useOwns()(now ?? {}) || !now
   const paths = (now?.operations ?? []).filter((r) => r.path)
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now?.name ?? '',
     audience: now?.audience?.[0] ?? '',
     scopes: (now?.scopes ?? []).join(' '),
@@ -64,15 +67,11 @@ export const MCPForm = ({ now }: { now?: API }) => {
     operations: (now?.operations ?? [])
       .filter((r) => !r.path)
       .map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
-  })
+  }))
   const v = form.values
   const policy = usePolicy()
   const path = { id: useContext(SessionContext).tenant }
-  const tenant = useQuery({
-    queryKey: ['tenants', path.id],
-    enabled: admin,
-    queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }),
-  })
+  const tenant = useGet(['tenants', path.id], '/admin/v1/tenants/{id}', { path }, { enabled: admin })
   const change = (i: number, part: Partial<Rule>) => form.set('operations', v.operations.with(i, { ...v.operations[i], ...part }))
   // A later step can fail after the server is stored. The next attempt must then update it.
   const [stored, setStored] = useState(Boolean(now))
@@ -96,26 +95,23 @@ export const MCPForm = ({ now }: { now?: API }) => {
       const missing = await findMissing('scopes', [...body.scopes, ...v.operations.flatMap((r) => words(r.scopes))])
       for (const { name } of missing.filter((m) => !m.similar)) await createScope(name, v.name)
       const at = { path: { id: idOf(v.name) } }
-      if (now) await call('patch', '/admin/v1/apis/{id}', { ...at, body: form.patch(bodyOf), asksAlways: true })
+      if (now) await call('patch', '/admin/v1/apis/{id}', { ...at, ...form.edit(bodyOf), asksAlways: true })
       else await (stored ? call('put', '/admin/v1/apis/{id}', { ...at, body }) : call('post', '/admin/v1/apis', { body }))
       setStored(true)
       if (!admin) return
       if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
-      if (v.open)
-        await call('put', '/admin/v1/registration-policy', {
-          body: { ...(await call('get', '/admin/v1/registration-policy')), open: true },
-        })
+      if (!v.open) return
+      const rules = await call('get', '/admin/v1/registration-policy')
+      const seen = (stored: typeof rules) => {
+        if (!isSame(stored, rules)) throw new Problem(412, 'conflict', '')
+      }
+      await call('put', '/admin/v1/registration-policy', { body: { ...rules, open: true }, seen })
     },
     lists,
     () => now || go(`/apis/${idOf(v.name)}`),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
+    <Form of={form} act={save}>
       <OwnerOnly isOwner={isOwner}>
         <Section title={t('mcp.server')}>
           <Stack>
@@ -218,9 +214,9 @@ export const MCPForm = ({ now }: { now?: API }) => {
           </Stack>
         </Section>
         {now && <OriginFields origins={form.pick('allowed_origins')} cookies={form.flag('allow_cookies')} />}
-        {isOwner && <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />}
+        {isOwner && <Submit label={now ? undefined : t('mcp.connect')} />}
       </OwnerOnly>
-    </form>
+    </Form>
   )
 }
 

@@ -1,13 +1,17 @@
 import { Anchor, Button, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { numberOf, useForm } from '../parts/form'
+import { useAct } from '../parts/act'
+import { useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Listing, Page, Section, Submit, useAct, type Back } from '../parts/parts'
+import { wholeOf } from '../parts/parse'
+import { Page, Section, type Back } from '../parts/parts'
 import { describeLimits, limitKinds } from '../parts/plans'
-import { Delete, RecordPage, settingsTab, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, settingsTab, Unloaded } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
 const lists = ['plans'] as const
@@ -76,8 +80,8 @@ const New = () => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const plan = useQuery({ queryKey: ['plans', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/plans/{id}', { path, signal }) })
-  if (!plan.isSuccess) return <Unloaded query={plan} title={id} back={back} />
+  const plan = useGet(['plans', 'one', id], '/admin/v1/plans/{id}', { path })
+  if (!isLoaded(plan)) return <Unloaded query={plan} title={id} back={back} />
   const p = plan.data
   return (
     <RecordPage
@@ -97,7 +101,7 @@ const One = ({ id }: { id: string }) => {
         [t('plans.limits'), describeLimits(t, p)],
         [t('common.created'), moment(t, p.created_at)],
       ]}
-      tabs={[settingsTab(<Edit now={p} exists key={JSON.stringify(p)} />)]}
+      tabs={[settingsTab(<Edit now={p} exists />)]}
     />
   )
 }
@@ -109,13 +113,12 @@ const periods = {
   model_token_rate: ['minute'],
 } as const
 
-const limitOf = <P,>(text: string, per: P) =>
-  text.trim() ? { limit: numberOf(text.trim().replace(/[.,\s](?=\d{3}\b)/g, '')), per } : undefined
+const limitOf = <P,>(field: string, text: string, per: P) => (text.trim() ? { limit: wholeOf(field, text)!, per } : undefined)
 
 const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now.name ?? '',
     description: now.description ?? '',
     per_user: now.per_user ?? false,
@@ -128,59 +131,52 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
     model_token_rate: String(now.model_token_rate?.limit ?? ''),
     model_token_rate_per: 'minute' as const,
     models: now.models ?? [],
-  })
+  }))
   const v = form.values
   const bodyOf = (x: typeof v) => ({
     name: x.name,
     description: x.description,
     per_user: x.per_user,
-    rate: limitOf(x.rate, x.rate_per),
-    quota: limitOf(x.quota, x.quota_per),
-    model_tokens: limitOf(x.model_tokens, x.model_tokens_per),
-    model_token_rate: limitOf(x.model_token_rate, x.model_token_rate_per),
+    rate: limitOf('rate', x.rate, x.rate_per),
+    quota: limitOf('quota', x.quota, x.quota_per),
+    model_tokens: limitOf('model_tokens', x.model_tokens, x.model_tokens_per),
+    model_token_rate: limitOf('model_token_rate', x.model_token_rate, x.model_token_rate_per),
     models: x.models.length ? x.models : undefined,
   })
   const save = useAct(
     () =>
       exists
-        ? call('patch', '/admin/v1/plans/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/plans/{id}', { path: { id: idOf(v.name) }, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/plans', { body: bodyOf(v) }),
     [...lists, 'subscriptions', 'apis'],
     () => exists || go(pageOf(v.name)),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Section title={t('plans.plan')}>
-          <Stack>
-            <TextInput label={t('common.name')} required disabled={exists} autoFocus={!exists} {...form.text('name')} />
-            <TextInput label={t('common.description')} description={t('plans.description_help')} {...form.text('description')} />
-          </Stack>
-        </Section>
-        <Section title={t('plans.limits')} intro={t('plans.limits_help')}>
-          <Stack>
-            {limitKinds.map((kind) => (
-              <SimpleGrid key={kind} cols={2} maw={560}>
-                <TextInput label={t(`plans.${kind}`)} inputMode="numeric" placeholder={t('plans.unlimited')} {...form.text(kind)} />
-                <NativeSelect
-                  label={t('plans.per')}
-                  aria-label={`${t(`plans.${kind}`)}: ${t('plans.per')}`}
-                  {...form.text(`${kind}_per`)}
-                  data={periods[kind].map((value) => ({ value, label: t(`plans.per.${value}`) }))}
-                />
-              </SimpleGrid>
-            ))}
-            <Switch label={t('plans.per_user')} description={t('plans.per_user_help')} {...form.flag('per_user')} />
-            <TagsInput label={t('plans.models')} description={t('plans.models_help')} maw={560} {...form.pick('models')} />
-          </Stack>
-        </Section>
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      <Section title={t('plans.plan')}>
+        <Stack>
+          <TextInput label={t('common.name')} required disabled={exists} autoFocus={!exists} {...form.text('name')} />
+          <TextInput label={t('common.description')} description={t('plans.description_help')} {...form.text('description')} />
+        </Stack>
+      </Section>
+      <Section title={t('plans.limits')} intro={t('plans.limits_help')}>
+        <Stack>
+          {limitKinds.map((kind) => (
+            <SimpleGrid key={kind} cols={2} maw={560}>
+              <TextInput label={t(`plans.${kind}`)} inputMode="numeric" placeholder={t('plans.unlimited')} {...form.text(kind)} />
+              <NativeSelect
+                label={t('plans.per')}
+                aria-label={`${t(`plans.${kind}`)}: ${t('plans.per')}`}
+                {...form.text(`${kind}_per`)}
+                data={periods[kind].map((value) => ({ value, label: t(`plans.per.${value}`) }))}
+              />
+            </SimpleGrid>
+          ))}
+          <Switch label={t('plans.per_user')} description={t('plans.per_user_help')} {...form.flag('per_user')} />
+          <TagsInput label={t('plans.models')} description={t('plans.models_help')} maw={560} {...form.pick('models')} />
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }

@@ -1,14 +1,18 @@
 import { Checkbox, NativeSelect, SimpleGrid, Stack, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { useContext, useState } from 'react'
+import { useContext } from 'react'
 import { call } from '../api/client'
+import { useAct } from '../parts/act'
 import { RulesInput, rulesOf, rulesToRows } from '../parts/claim-rules'
 import { DurationInput } from '../parts/duration'
-import { numberOf, useForm, words } from '../parts/form'
-import { Failure, Loading, Page, Section, Submit, useAct } from '../parts/parts'
+import { Failure } from '../parts/failure'
+import { useEdit } from '../parts/form'
+import { numberOf, words } from '../parts/parse'
+import { Loading, Page, Section } from '../parts/parts'
 import { AudiencePicker } from '../parts/picker'
+import { isLoaded } from '../parts/record'
 import { SessionContext } from '../parts/session'
-import type { Key } from '../text/en'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
 const times = [
@@ -38,42 +42,42 @@ const Policy = () => {
   const now = useQuery({ queryKey: ['tenants', tenant], queryFn: () => read(tenant) })
   return (
     <Page title={t('policy.title')} intro={t('policy.intro')}>
-      {now.isPending ? <Loading /> : now.isError ? <Failure error={now.error} /> : <Form now={now.data} key={JSON.stringify(now.data)} />}
+      {isLoaded(now) ? <Settings now={now.data} /> : now.isPending ? <Loading /> : <Failure error={now.error} />}
     </Page>
   )
 }
 export default Policy
 
-const Form = ({ now }: { now: Tenant }) => {
+const durations = [...times, ...sessions, 'outage_bound'] as const
+const flags = [...demands, ...scopes, ...others] as const
+const each = <K extends string, V>(names: readonly K[], valueOf: (name: K) => V) =>
+  Object.fromEntries(names.map((name) => [name, valueOf(name)])) as Record<K, V>
+
+const valuesOf = ({ client_id_metadata_documents: allowed = 'off', ...now }: Tenant) => ({
+  ...each(durations, (name) => String(now[name] ?? '')),
+  ...each(flags, (name) => Boolean(now[name])),
+  remember_me: now.remember_me,
+  default_audience: now.default_audience ?? '',
+  redirect_schemes: (now.redirect_schemes ?? []).join(' '),
+  claim_rules: rulesToRows(now.claim_rules),
+  documents: Array.isArray(allowed) ? ('listed' as const) : allowed,
+  client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '',
+})
+
+const bodyOf = ({ documents, ...v }: ReturnType<typeof valuesOf>) => ({
+  ...v,
+  ...each(durations, (name) => (v[name] ? numberOf(v[name]) : null)),
+  default_audience: v.default_audience || null,
+  redirect_schemes: words(v.redirect_schemes),
+  claim_rules: rulesOf(v.claim_rules),
+  client_id_metadata_documents: documents === 'listed' ? words(v.client_id_metadata_documents) : documents,
+})
+
+const Settings = ({ now }: { now: Tenant }) => {
   const t = useText()
-  const text = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, now[n] === undefined ? '' : String(now[n])]))
-  const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
-  const allowed = now.client_id_metadata_documents ?? 'off'
-  const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
-  const form = useForm<Record<string, string | boolean>>({
-    client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '',
-    redirect_schemes: (now.redirect_schemes ?? []).join(' '),
-    ...text([...times, ...sessions, 'remember_me', 'default_audience', 'outage_bound']),
-    ...flags([...demands, ...scopes, ...others]),
-  })
-  const rules = useForm({ claim_rules: rulesToRows(now.claim_rules) })
-  const save = useAct(async () => {
-    const body = {
-      ...form.patch((v) => ({
-        ...Object.fromEntries(
-          Object.entries(v).map(([name, value]) => [name, typeof value === 'boolean' ? value : value === '' ? null : numberOf(value)]),
-        ),
-        remember_me: String(v.remember_me),
-        default_audience: String(v.default_audience) || null,
-        redirect_schemes: words(String(v.redirect_schemes)),
-        client_id_metadata_documents: undefined,
-      })),
-      ...rules.patch((v) => ({ claim_rules: rulesOf(t, v.claim_rules) })),
-    }
-    const hosts = documents === 'listed' ? words(String(form.values.client_id_metadata_documents)) : documents
-    const client_id_metadata_documents = JSON.stringify(hosts) === JSON.stringify(allowed) ? undefined : hosts
-    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, client_id_metadata_documents } })
-  }, lists)
+  const form = useEdit(now, valuesOf)
+  const { documents } = form.values
+  const save = useAct(() => call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, ...form.edit(bodyOf) }), lists)
   const defaults: Record<string, number | undefined> = {
     ...now.defaults,
     user_access_token_lifetime: Math.max(0, Number(form.values.access_token_lifetime)) || now.defaults?.access_token_lifetime,
@@ -83,87 +87,74 @@ const Form = ({ now }: { now: Tenant }) => {
       name === 'refresh_idle_lifetime' ? { placeholder: t('policy.default_idle'), unit: 'day' as const } : { preset: defaults[name] }
     return <DurationInput key={name} label={t(`policy.${name}`)} {...preset} {...form.pick(name)} />
   }
-  const box = (name: string) => (
-    <Checkbox key={name} label={t(`policy.${name}` as Key)} description={t(`policy.${name}_help` as Key)} {...form.flag(name)} />
+  const box = (name: (typeof flags)[number]) => (
+    <Checkbox key={name} label={t(`policy.${name}`)} description={t(`policy.${name}_help`)} {...form.flag(name)} />
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, {
-          onError: (error) => {
-            form.setProblem(error)
-            rules.setProblem(error)
-          },
-        })
-      }}
-    >
-      <Stack>
-        <Section title={t('policy.lifetimes')}>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(lifetime)}</SimpleGrid>
-        </Section>
-        <Section title={t('policy.sessions')} intro={t('policy.sessions_help')}>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            {sessions.map(lifetime)}
-            <NativeSelect
-              label={t('policy.remember_me')}
-              data={(['off', 'ask', 'always'] as const).map((value) => ({ value, label: t(`policy.remember_${value}`) }))}
-              {...form.text('remember_me')}
-            />
-          </SimpleGrid>
-        </Section>
-        <Section title={t('policy.outage')} intro={t('policy.outage_help')}>
-          <DurationInput
-            placeholder={t('common.disabled')}
-            label={t('policy.outage_bound')}
-            description={t('policy.outage_bound_help')}
-            {...form.pick('outage_bound')}
+    <Form of={form} act={save}>
+      <Section title={t('policy.lifetimes')}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(lifetime)}</SimpleGrid>
+      </Section>
+      <Section title={t('policy.sessions')} intro={t('policy.sessions_help')}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          {sessions.map(lifetime)}
+          <NativeSelect
+            label={t('policy.remember_me')}
+            data={(['off', 'ask', 'always'] as const).map((value) => ({ value, label: t(`policy.remember_${value}`) }))}
+            {...form.text('remember_me')}
           />
-        </Section>
-        <Section title={t('policy.demands')}>
-          <Stack gap="sm">{demands.map(box)}</Stack>
-        </Section>
-        <Section title={t('policy.scopes')}>
-          <Stack gap="sm">
-            {scopes.map(box)}
-            <AudiencePicker placeholder={now.issuer} {...form.pick('default_audience')} />
-          </Stack>
-        </Section>
-        <Section title={t('rules.title')}>
-          <RulesInput {...rules.pick('claim_rules')} />
-        </Section>
-        <Section title={t('documents.title')}>
-          <Stack gap="sm">
-            <NativeSelect
-              label={t('documents.policy')}
-              description={t('documents.policy_help')}
-              value={documents}
-              onChange={(e) => setDocuments(e.currentTarget.value as typeof documents)}
-              data={(['off', 'listed', 'all'] as const).map((value) => ({ value, label: t(`documents.${value}`) }))}
-              error={documents !== 'listed' && form.errorOf('client_id_metadata_documents')}
+        </SimpleGrid>
+      </Section>
+      <Section title={t('policy.outage')} intro={t('policy.outage_help')}>
+        <DurationInput
+          placeholder={t('common.disabled')}
+          label={t('policy.outage_bound')}
+          description={t('policy.outage_bound_help')}
+          {...form.pick('outage_bound')}
+        />
+      </Section>
+      <Section title={t('policy.demands')}>
+        <Stack gap="sm">{demands.map(box)}</Stack>
+      </Section>
+      <Section title={t('policy.scopes')}>
+        <Stack gap="sm">
+          {scopes.map(box)}
+          <AudiencePicker placeholder={now.issuer} {...form.pick('default_audience')} />
+        </Stack>
+      </Section>
+      <Section title={t('rules.title')}>
+        <RulesInput {...form.pick('claim_rules')} />
+      </Section>
+      <Section title={t('documents.title')}>
+        <Stack gap="sm">
+          <NativeSelect
+            label={t('documents.policy')}
+            description={t('documents.policy_help')}
+            {...form.text('documents')}
+            data={(['off', 'listed', 'all'] as const).map((value) => ({ value, label: t(`documents.${value}`) }))}
+            error={documents !== 'listed' && form.errorOf('client_id_metadata_documents')}
+          />
+          {documents === 'listed' && (
+            <Textarea
+              label={t('documents.hosts')}
+              description={t('documents.hosts_help')}
+              rows={3}
+              {...form.text('client_id_metadata_documents')}
             />
-            {documents === 'listed' && (
-              <Textarea
-                label={t('documents.hosts')}
-                description={t('documents.hosts_help')}
-                rows={3}
-                {...form.text('client_id_metadata_documents')}
-              />
-            )}
-          </Stack>
-        </Section>
-        <Section title={t('policy.others')}>
-          <Stack gap="sm">
-            {others.map(box)}
-            <TextInput
-              label={t('policy.redirect_schemes')}
-              description={t('policy.redirect_schemes_help')}
-              {...form.text('redirect_schemes')}
-            />
-          </Stack>
-        </Section>
-        <Submit error={rules.rest && form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+          )}
+        </Stack>
+      </Section>
+      <Section title={t('policy.others')}>
+        <Stack gap="sm">
+          {others.map(box)}
+          <TextInput
+            label={t('policy.redirect_schemes')}
+            description={t('policy.redirect_schemes_help')}
+            {...form.text('redirect_schemes')}
+          />
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }

@@ -1,10 +1,11 @@
 import { SimpleGrid, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
-import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { keepPreviousData } from '@tanstack/react-query'
 import { useState } from 'react'
 import { useSearch } from 'wouter'
-import { call } from '../api/client'
-import { Failure, Loading, Page } from '../parts/parts'
+import { useGet } from '../api/queries'
+import { Failure } from '../parts/failure'
+import { Loading, Page } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { RefusalRows } from '../parts/usage'
 import { useText } from '../text/text'
@@ -25,12 +26,7 @@ const List = ({ given }: { given: URLSearchParams }) => {
     client_id: asked.client.trim() || undefined,
     consistency: 'stale' as const,
   }
-  const found = useQuery({
-    queryKey: ['refusals', query],
-    queryFn: ({ signal }) => call('get', '/admin/v1/refusals', { query, signal }),
-    placeholderData: keepPreviousData,
-    refetchInterval: 10_000,
-  })
+  const found = useGet(['refusals', query], '/admin/v1/refusals', { query }, { placeholderData: keepPreviousData, refetchInterval: 10_000 })
   return (
     <Page title={t('refusals.title')} intro={t('refusals.intro')}>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>

@@ -1,12 +1,19 @@
 import { Button, Checkbox, CloseButton, Group, Input, NativeSelect, SimpleGrid, Stack, TagsInput, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
+import { Danger, Dialog, Once } from '../parts/dialog'
 import { DurationInput } from '../parts/duration'
-import { numberOf, useForm } from '../parts/form'
-import { Danger, Dialog, Failure, fewRows, Listing, Loading, Once, Page, Section, Submit, useAct } from '../parts/parts'
+import { Failure } from '../parts/failure'
+import { useEdit, useForm } from '../parts/form'
+import { fewRows, Listing } from '../parts/listing'
+import { numberOf, wholeOf } from '../parts/parse'
+import { Loading, Page, Section } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
+import { isLoaded } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { count, duration, moment, useText } from '../text/text'
 
 const lists = ['registration'] as const
@@ -18,7 +25,7 @@ const Registration = () => {
   const t = useText()
   const [making, setMaking] = useState(false)
   const [token, setToken] = useState<string>()
-  const policy = useQuery({ queryKey: lists, queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+  const policy = useGet(lists, '/admin/v1/registration-policy')
   return (
     <Page title={t('registration.title')} intro={t('registration.intro')}>
       <Section
@@ -56,13 +63,7 @@ const Registration = () => {
           ]}
         />
       </Section>
-      {policy.isPending ? (
-        <Loading />
-      ) : policy.isError ? (
-        <Failure error={policy.error} />
-      ) : (
-        <Rules now={policy.data} key={JSON.stringify(policy.data)} />
-      )}
+      {isLoaded(policy) ? <Rules now={policy.data} /> : policy.isPending ? <Loading /> : <Failure error={policy.error} />}
       {making && <New onClose={() => setMaking(false)} done={setToken} />}
       {token && (
         <Once
@@ -92,32 +93,23 @@ const New = ({ onClose, done }: { onClose: () => void; done: (token: string) => 
   )
   return (
     <Dialog opened title={t('registration.new')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          make.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput
-            label={t('registration.uses')}
-            description={t('registration.uses_help')}
-            type="number"
-            min={0}
-            required
-            data-autofocus
-            {...form.text('uses')}
-          />
-          <NativeSelect
-            label={t('registration.ttl')}
-            data={[1, 7, 30].map((days) => ({ value: String(days * day), label: duration(t, days * day) }))}
-            value={v.ttl}
-            onChange={(e) => form.set('ttl', e.currentTarget.value)}
-            error={form.errorOf('ttl')}
-          />
-          <Submit error={form.rest} busy={make.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form of={form} act={make}>
+        <TextInput
+          label={t('registration.uses')}
+          description={t('registration.uses_help')}
+          type="number"
+          min={0}
+          required
+          data-autofocus
+          {...form.text('uses')}
+        />
+        <NativeSelect
+          label={t('registration.ttl')}
+          data={[1, 7, 30].map((days) => ({ value: String(days * day), label: duration(t, days * day) }))}
+          {...form.text('ttl')}
+        />
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }
@@ -201,67 +193,52 @@ const numbers = [...limits, 'unused_lifetime'] as const
 
 const Rules = ({ now }: { now: Policy }) => {
   const t = useText()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     ...now,
     statement_issuers: now.statement_issuers.map(issuerTo),
     ...(Object.fromEntries(numbers.map((name) => [name, now[name] ? String(now[name]) : ''])) as Record<(typeof numbers)[number], string>),
-  })
+  }))
   const v = form.values
   const bodyOf = (of: typeof v) => ({
     ...of,
     statement_issuers: of.statement_issuers.map(issuerOf),
-    ...(Object.fromEntries(numbers.map((name) => [name, numberOf(of[name])])) as Record<(typeof numbers)[number], number>),
+    ...(Object.fromEntries(
+      numbers.map((name) => [name, name === 'unused_lifetime' ? numberOf(of[name]) : (wholeOf(name, of[name]) ?? 0)]),
+    ) as Record<(typeof numbers)[number], number>),
   })
-  const save = useAct(
-    async () =>
-      call('put', '/admin/v1/registration-policy', {
-        body: { ...(await call('get', '/admin/v1/registration-policy')), ...form.patch(bodyOf) },
-      }),
-    lists,
-  )
+  const save = useAct(() => call('put', '/admin/v1/registration-policy', { body: bodyOf(v), seen: form.seen }), lists)
   return (
     <Section title={t('registration.rules')} intro={t('registration.rules_help')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Checkbox label={t('registration.open')} {...form.flag('open')} />
-          <Checkbox label={t('registration.statement')} {...form.flag('require_software_statement')} />
-          <Checkbox
-            label={t('registration.endpoint_audience')}
-            description={t('registration.endpoint_audience_help')}
-            {...form.flag('assertion_audience_token_endpoint')}
-          />
-          <Issuers
-            value={v.statement_issuers}
-            onChange={(x) => form.set('statement_issuers', x)}
-            error={form.errorOf('statement_issuers')}
-          />
-          <TagsInput
-            label={t('clients.grants')}
-            placeholder={v.grant_types.length ? '' : 'authorization_code, refresh_token'}
-            {...form.pick('grant_types')}
-          />
-          <TagsInput label={t('clients.origins')} description={t('registration.origins_help')} {...form.pick('allowed_origins')} />
-          <ListPicker of="scopes" label={t('clients.scope')} description={t('registration.scopes_help')} {...form.pick('scopes')} />
-          <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            {limits.map((name) => (
-              <TextInput
-                key={name}
-                label={t(`registration.${name}`)}
-                inputMode="numeric"
-                placeholder={t('common.default')}
-                {...form.text(name)}
-              />
-            ))}
-            <DurationInput label={t('registration.unused_lifetime')} unit="day" {...form.pick('unused_lifetime')} />
-          </SimpleGrid>
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <Checkbox label={t('registration.open')} {...form.flag('open')} />
+        <Checkbox label={t('registration.statement')} {...form.flag('require_software_statement')} />
+        <Checkbox
+          label={t('registration.endpoint_audience')}
+          description={t('registration.endpoint_audience_help')}
+          {...form.flag('assertion_audience_token_endpoint')}
+        />
+        <Issuers {...form.pick('statement_issuers')} />
+        <TagsInput
+          label={t('clients.grants')}
+          placeholder={v.grant_types.length ? '' : 'authorization_code, refresh_token'}
+          {...form.pick('grant_types')}
+        />
+        <TagsInput label={t('clients.origins')} description={t('registration.origins_help')} {...form.pick('allowed_origins')} />
+        <ListPicker of="scopes" label={t('clients.scope')} description={t('registration.scopes_help')} {...form.pick('scopes')} />
+        <SimpleGrid cols={{ base: 1, sm: 3 }}>
+          {limits.map((name) => (
+            <TextInput
+              key={name}
+              label={t(`registration.${name}`)}
+              inputMode="numeric"
+              placeholder={t('common.default')}
+              {...form.text(name)}
+            />
+          ))}
+          <DurationInput label={t('registration.unused_lifetime')} unit="day" {...form.pick('unused_lifetime')} />
+        </SimpleGrid>
+        <Submit />
+      </Form>
     </Section>
   )
 }

@@ -1,17 +1,20 @@
-import { Alert, Button, NativeSelect, Stack, Text, Textarea } from '@mantine/core'
+import { Alert, Button, NativeSelect, Text, Textarea } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
 import { useSearch } from 'wouter'
-import { call, stream } from '../api/client'
+import { call, streamWrite } from '../api/client'
 import type { components } from '../api/schema'
-import { useExplain, useForm } from '../parts/form'
+import { useAct } from '../parts/act'
+import { Failure, useExplain } from '../parts/failure'
+import { useForm } from '../parts/form'
 import { builtIn } from '../parts/mapping'
-import { Failure, Page, Section, Submit, useAct } from '../parts/parts'
+import { Page, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
-import { useQuestion } from '../parts/question'
+import { ask } from '../parts/question'
 import { Endings, Receipt } from '../parts/receipt'
 import { managerName } from '../parts/references'
+import { Form, Submit } from '../parts/submit'
 import { useWork } from '../parts/work'
 import { count, useText } from '../text/text'
 
@@ -27,11 +30,11 @@ type Target = Record<string, string | boolean>
 /** Revoke is the revocation page. The URL can preselect the target, as in ?client_id=orders&key_manager=corp. */
 const Revoke = () => {
   const search = useSearch()
-  return <Form asked={new URLSearchParams(search)} key={search} />
+  return <Request asked={new URLSearchParams(search)} key={search} />
 }
 export default Revoke
 
-const Form = ({ asked }: { asked: URLSearchParams }) => {
+const Request = ({ asked }: { asked: URLSearchParams }) => {
   const t = useText()
   const first = kinds.find((k) => k !== 'token' && asked.has(k))
   const form = useForm({
@@ -48,29 +51,22 @@ const Form = ({ asked }: { asked: URLSearchParams }) => {
   const [isFresh, setFresh] = useState(true) // later fields must not take the focus from the one that replaces them
   useEffect(() => setFresh(false), [])
   const [last, remember] = useState('') // the last revoked target, which needs no preview
-  const revoke = useWork(
-    'revoke',
-    (what: Target, tell: (r: Revocation) => void) =>
-      stream('/admin/v1/revocations?wait=gateways&timeout=10s', tell, {
-        method: 'POST',
-        headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() },
-        body: JSON.stringify(what),
-      }),
-    ['gateways', 'affected'],
-  )
+  const revoke = useWork('revoke', (what: Target, tell: (r: Revocation) => void) => streamWrite('/admin/v1/revocations', what, tell), [
+    'gateways',
+    'affected',
+  ])
   const check = useAct(() => call('get', '/admin/v1/receipt', { query: { timeout: '5s' } }), [])
-  const question = useQuestion()
-  const submit = async () => {
+  const submit = useAct(async () => {
     if (isAll) {
       const body = <Text>{key_manager ? t('revoke.all_at', { name: managerName(t, key_manager) }) : t('revoke.all_help')}</Text>
-      await question.ask({ title: t('revoke.kind.all'), body, label: t('revoke.these') })
+      await ask({ title: t('revoke.kind.all'), body, label: t('revoke.these') })
     }
     check.reset()
     remember(now)
-    await revoke.begin(target)
-  }
+    await revoke.run(target)
+  }, [])
   const checkButton = (
-    <Button variant="default" loading={check.isPending} onClick={() => check.mutate()}>
+    <Button variant="default" {...check.button()}>
       {t('revoke.check')}
     </Button>
   )
@@ -79,45 +75,37 @@ const Form = ({ asked }: { asked: URLSearchParams }) => {
       <Failure error={check.error} />
       {check.data && <Receipt of={check.data} waiting={false} title={t('revoke.checked', { seq: check.data.seq })} />}
       <Section>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            submit().catch(() => {})
-          }}
-        >
-          <Stack>
-            <NativeSelect
-              label={t('revoke.what')}
-              data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))}
-              value={v.kind}
-              onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })}
+        <Form of={form} act={submit}>
+          <NativeSelect
+            label={t('revoke.what')}
+            data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))}
+            value={v.kind}
+            onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })}
+          />
+          {v.kind !== 'all' && (
+            <TargetField
+              kind={v.kind}
+              isForeign={![builtIn, ''].includes(key_manager)}
+              autoFocus={isFresh}
+              value={v.value}
+              onChange={(value) => form.set('value', value)}
             />
-            {v.kind !== 'all' && (
-              <TargetField
-                kind={v.kind}
-                isForeign={![builtIn, ''].includes(key_manager)}
-                autoFocus={isFresh}
-                value={v.value}
-                onChange={(value) => form.set('value', value)}
-              />
-            )}
-            {foreign.includes(v.kind) && (
-              <Picker
-                of="managers"
-                label={t('explain.key_manager')}
-                description={t('revoke.key_manager_help')}
-                placeholder={t(isAll ? 'apis.all' : 'managers.built_in')}
-                {...form.pick('key_manager')}
-              />
-            )}
-            {hasTarget && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
-            <Submit error={revoke.error} busy={revoke.running} label={t('revoke.do')} />
-          </Stack>
-        </form>
+          )}
+          {foreign.includes(v.kind) && (
+            <Picker
+              of="managers"
+              label={t('explain.key_manager')}
+              description={t('revoke.key_manager_help')}
+              placeholder={t(isAll ? 'apis.all' : 'managers.built_in')}
+              {...form.pick('key_manager')}
+            />
+          )}
+          {hasTarget && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
+          <Submit error={revoke.error} loading={revoke.running} label={t('revoke.do')} />
+        </Form>
       </Section>
       {/* A receipt below another target would seem to be about that target. */}
       {revoke.told && (now === last || !hasTarget) && <Receipt of={revoke.told} waiting={revoke.running} />}
-      {question.dialog}
     </Page>
   )
 }

@@ -1,16 +1,21 @@
 import { Anchor, Button, Checkbox, Radio, Stack, Switch, Text, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { useForm } from '../parts/form'
+import { useAct } from '../parts/act'
+import { Danger, Once } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Copyable, Danger, Failure, Listing, Once, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Copyable, Page, Section, State, type Back } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
-import { Delete, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
+import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
 const lists = ['scim-sources'] as const
@@ -79,11 +84,8 @@ const New = () => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const source = useQuery({
-    queryKey: [...lists, id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/scim-sources/{id}', { path, signal }),
-  })
-  if (!source.isSuccess) return <Unloaded query={source} title={id} back={back} />
+  const source = useGet([...lists, id], '/admin/v1/scim-sources/{id}', { path })
+  if (!isLoaded(source)) return <Unloaded query={source} title={id} back={back} />
   const s = source.data
   return (
     <RecordPage
@@ -114,7 +116,7 @@ const One = ({ id }: { id: string }) => {
         [t('scim.join'), s.join_by],
         [t('common.created'), moment(t, s.created_at)],
       ]}
-      tabs={[settingsTab(<Edit now={s} key={JSON.stringify(s)} />)]}
+      tabs={[settingsTab(<Edit now={s} />)]}
     >
       <Connection source={s} />
       {s.identity_provider && <Unjoined source={s} key={s.name} />}
@@ -130,9 +132,7 @@ const Connection = ({ source }: { source: Source }) => {
   const action = source.has_token ? (
     <Danger label={t('scim.token_replace')} title={source.name} text={t('scim.token_replace_help')} act={create} changes={lists} />
   ) : (
-    <Button loading={first.isPending} onClick={() => first.mutate()}>
-      {t('scim.token_make')}
-    </Button>
+    <Button {...first.button()}>{t('scim.token_make')}</Button>
   )
   return (
     <Section title={t('scim.connection')} actions={action}>
@@ -208,7 +208,7 @@ const Unjoined = ({ source }: { source: Source }) => {
 const Edit = ({ now }: { now?: Source }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now?.name ?? '',
     description: now?.description ?? '',
     enabled: now?.enabled ?? true,
@@ -217,50 +217,43 @@ const Edit = ({ now }: { now?: Source }) => {
     provisioned_only: now?.provisioned_only ?? false,
     adopt_existing: now?.adopt_existing ?? false,
     trust_email: now?.trust_email ?? false,
-  })
+  }))
   const body = form.values
   const path = { id: idOf(body.name) }
   const save = useAct(
     () =>
       now
-        ? call('patch', '/admin/v1/scim-sources/{id}', { path, body: form.patch((v) => v) })
+        ? call('patch', '/admin/v1/scim-sources/{id}', { path, ...form.edit((v) => v) })
         : call('post', '/admin/v1/scim-sources', { body }),
     lists,
     () => now || go(pageOf(body.name)),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Section title={t('scim.source')}>
-          <Stack>
-            <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
-            <TextInput label={t('common.description')} {...form.text('description')} />
-            <Picker
-              of="providers"
-              label={t('scim.provider')}
-              description={t('scim.provider_help')}
-              placeholder={t('scim.no_provider')}
-              {...form.pick('identity_provider')}
-            />
-            <Radio.Group label={t('scim.join')} description={t('scim.join_help')} {...form.pick('join_by')}>
-              <Stack gap="xs" my="xs">
-                <Radio value="externalId" label="externalId" description={t('scim.join_id')} disabled={!!now} />
-                <Radio value="userName" label="userName" description={t('scim.join_name')} disabled={!!now} />
-              </Stack>
-            </Radio.Group>
-            {now?.provisioned_only && <Checkbox label={t('scim.only')} {...form.flag('provisioned_only')} />}
-            <Checkbox label={t('scim.adopt')} {...form.flag('adopt_existing')} />
-            <Checkbox label={t('scim.trust')} {...form.flag('trust_email')} />
-            {!now && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
-          </Stack>
-        </Section>
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      <Section title={t('scim.source')}>
+        <Stack>
+          <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
+          <TextInput label={t('common.description')} {...form.text('description')} />
+          <Picker
+            of="providers"
+            label={t('scim.provider')}
+            description={t('scim.provider_help')}
+            placeholder={t('scim.no_provider')}
+            {...form.pick('identity_provider')}
+          />
+          <Radio.Group label={t('scim.join')} description={t('scim.join_help')} {...form.pick('join_by')}>
+            <Stack gap="xs" my="xs">
+              <Radio value="externalId" label="externalId" description={t('scim.join_id')} disabled={!!now} />
+              <Radio value="userName" label="userName" description={t('scim.join_name')} disabled={!!now} />
+            </Stack>
+          </Radio.Group>
+          {now?.provisioned_only && <Checkbox label={t('scim.only')} {...form.flag('provisioned_only')} />}
+          <Checkbox label={t('scim.adopt')} {...form.flag('adopt_existing')} />
+          <Checkbox label={t('scim.trust')} {...form.flag('trust_email')} />
+          {!now && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }

@@ -1,14 +1,15 @@
 import { Alert, Anchor, Button, Center, Divider, Group, Paper, PasswordInput, Stack, Text, Title } from '@mantine/core'
-import { useEffect, useState, type FormEvent } from 'react'
+import { useEffect, useState } from 'react'
 import { Link, useLocation } from 'wouter'
 import { base, brand, send } from '../api/client'
+import { useAct } from '../parts/act'
 import { Brand } from '../parts/brand'
+import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
-import { Failure } from '../parts/parts'
 import { LanguageChoice, Theme } from '../parts/preferences'
 import type { Session } from '../parts/session'
-import { en, type Key } from '../text/en'
-import { useText, type Language } from '../text/text'
+import { Form } from '../parts/submit'
+import { hasText, useText, type Language } from '../text/text'
 
 /** SignIn is the page for users who are not signed in. */
 export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: Language) => void }) => {
@@ -33,9 +34,9 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
             <Title order={1} size="h3">
               {t('sign_in.title')}
             </Title>
-            {wrong in en && (
+            {hasText(wrong) && (
               <Alert color="yellow" variant="light" role="alert">
-                {t(wrong as Key)}
+                {t(wrong)}
               </Alert>
             )}
             <Text size="sm">{t(visitor.partners ? 'sign_in.partner_help' : 'sign_in.user_help')}</Text>
@@ -79,40 +80,31 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
 /** TokenForm signs in with an admin token, and stays at the current address. */
 export const TokenForm = ({ help }: { help?: string }) => {
   const t = useText()
-  const [busy, setBusy] = useState(false)
+
   const form = useForm({ token: '' })
-  const withToken = async (e: FormEvent) => {
-    e.preventDefault()
-    setBusy(true)
-    try {
-      await send('/portal/session/token', {
-        method: 'POST',
-        headers: { 'Content-Type': 'application/json' },
-        body: JSON.stringify(form.values),
-      })
-      location.reload() // the page's Content Security Policy depends on the user
-    } catch (error) {
-      form.setProblem(error)
-      setBusy(false)
-    }
-  }
+  const signIn = useAct(async () => {
+    await send('/portal/session/token', {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify(form.values),
+    })
+    location.reload() // the page's Content Security Policy depends on the user
+  }, [])
   return (
-    <form onSubmit={withToken}>
-      <Stack>
-        <PasswordInput
-          label={t('sign_in.token_label')}
-          description={help}
-          autoComplete="off"
-          autoFocus={Boolean(help)}
-          required
-          withAsterisk={false}
-          {...form.text('token')}
-        />
-        <Failure error={form.rest} />
-        <Button type="submit" variant="default" loading={busy}>
-          {t('sign_in.token')}
-        </Button>
-      </Stack>
-    </form>
+    <Form reads of={form} act={signIn}>
+      <PasswordInput
+        label={t('sign_in.token_label')}
+        description={help}
+        autoComplete="off"
+        autoFocus={Boolean(help)}
+        required
+        withAsterisk={false}
+        {...form.text('token')}
+      />
+      <Failure error={form.rest} />
+      <Button type="submit" variant="default" loading={signIn.isPending || signIn.isSuccess}>
+        {t('sign_in.token')}
+      </Button>
+    </Form>
   )
 }

@@ -2,25 +2,29 @@ import { Alert, Button, Radio, Stack, TagsInput, Text, TextInput } from '@mantin
 import { useQuery } from '@tanstack/react-query'
 import { useContext } from 'react'
 import { call, collect } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { useForm } from '../parts/form'
-import { Dialog, Failure, Loading, Rows, Section, Submit, useAct } from '../parts/parts'
-import { Ref } from '../parts/record'
+import { useAct } from '../parts/act'
+import { Dialog } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { useEdit } from '../parts/form'
+import { Rows } from '../parts/listing'
+import { wholeOf } from '../parts/parse'
+import { Loading, Section } from '../parts/parts'
+import { isLoaded, Ref } from '../parts/record'
 import { SessionContext, useRights } from '../parts/session'
+import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
 type Schemas = components['schemas']
 
 const lists = ['users'] as const
-const approving = (id: string) => call('patch', '/admin/v1/users/{id}', { path: { id }, body: { roles: ['partner'] } })
+const approving = (u: Schemas['User']) =>
+  call('patch', '/admin/v1/users/{id}', { path: { id: u.id }, match: `"${u.generation}"`, body: { roles: ['partner'] } })
 
 const useTenant = () => {
   const { tenant: id } = useContext(SessionContext)
-  return useQuery({
-    queryKey: ['tenants', id],
-    enabled: useRights().admin,
-    queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path: { id }, signal }),
-  })
+  return useGet(['tenants', id], '/admin/v1/tenants/{id}', { path: { id } }, { enabled: useRights().admin })
 }
 
 /** SignUpSettings says whether partners can create their own accounts. */
@@ -29,7 +33,7 @@ export const SignUpSettings = ({ onClose }: { onClose: () => void }) => {
   const now = useTenant()
   return (
     <Dialog title={t('sign_up.title')} opened onClose={onClose}>
-      {now.isPending ? <Loading /> : now.isError ? <Failure error={now.error} /> : <Form now={now.data} onClose={onClose} />}
+      {isLoaded(now) ? <Settings now={now.data} onClose={onClose} /> : now.isPending ? <Loading /> : <Failure error={now.error} />}
     </Dialog>
   )
 }
@@ -56,62 +60,55 @@ const OpenAPIs = () => {
   )
 }
 
-const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void }) => {
+const Settings = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     sign_up: now.sign_up ?? 'off',
     sign_up_domains: now.sign_up_domains ?? [],
     sign_up_notify: now.sign_up_notify ?? '',
     sign_up_limit: String(now.sign_up_limit ?? ''),
-  })
+  }))
   const save = useAct(
     () =>
       call('patch', '/admin/v1/tenants/{id}', {
         path: { id: now.id },
-        body: form.patch((v) => ({
+        ...form.edit((v) => ({
           ...v,
           sign_up_notify: v.sign_up_notify.trim() || null,
-          sign_up_limit: Number(v.sign_up_limit) || null,
+          sign_up_limit: wholeOf('sign_up_limit', v.sign_up_limit),
         })),
       }),
     ['tenants'],
     onClose,
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Text size="sm">{t('sign_up.intro')}</Text>
-        <Radio.Group label={t('sign_up.mode')} {...form.pick('sign_up')}>
-          <Stack gap="xs" my="xs">
-            {modes.map((mode) => (
-              <Radio key={mode} value={mode} label={t(`sign_up.${mode}`)} />
-            ))}
-          </Stack>
-        </Radio.Group>
-        {form.values.sign_up !== 'off' && <OpenAPIs />}
-        <TagsInput
-          label={t('sign_up.domains')}
-          description={t('sign_up.domains_help')}
-          placeholder="partner.example"
-          {...form.pick('sign_up_domains')}
-        />
-        <TextInput label={t('sign_up.notify')} type="email" {...form.text('sign_up_notify')} />
-        <TextInput
-          label={t('sign_up.limit')}
-          description={t('sign_up.limit_help')}
-          type="number"
-          min={1}
-          placeholder="50"
-          {...form.text('sign_up_limit')}
-        />
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      <Text size="sm">{t('sign_up.intro')}</Text>
+      <Radio.Group label={t('sign_up.mode')} {...form.pick('sign_up')}>
+        <Stack gap="xs" my="xs">
+          {modes.map((mode) => (
+            <Radio key={mode} value={mode} label={t(`sign_up.${mode}`)} />
+          ))}
+        </Stack>
+      </Radio.Group>
+      {form.values.sign_up !== 'off' && <OpenAPIs />}
+      <TagsInput
+        label={t('sign_up.domains')}
+        description={t('sign_up.domains_help')}
+        placeholder="partner.example"
+        {...form.pick('sign_up_domains')}
+      />
+      <TextInput label={t('sign_up.notify')} type="email" {...form.text('sign_up_notify')} />
+      <TextInput
+        label={t('sign_up.limit')}
+        description={t('sign_up.limit_help')}
+        type="number"
+        min={1}
+        placeholder="50"
+        {...form.text('sign_up_limit')}
+      />
+      <Submit />
+    </Form>
   )
 }
 
@@ -145,12 +142,7 @@ export const Unapproved = () => {
             head: `!${t('common.actions')}`,
             end: true,
             cell: (u) => (
-              <Button
-                size="compact-sm"
-                variant="subtle"
-                loading={approve.isPending && approve.variables === u.id}
-                onClick={() => approve.mutate(u.id)}
-              >
+              <Button size="compact-sm" variant="subtle" {...approve.button(u)}>
                 {t('sign_up.approve')}
               </Button>
             ),
@@ -164,7 +156,7 @@ export const Unapproved = () => {
 /** SignedUp tells on a user's page that she has created her own account, and lets an administrator approve it. */
 export const SignedUp = ({ user }: { user: Schemas['User'] }) => {
   const t = useText()
-  const approve = useAct(() => approving(user.id), lists)
+  const approve = useAct(() => approving(user), lists)
   if (!user.signed_up) return null
   if (user.roles?.length || user.groups?.length)
     return (
@@ -177,7 +169,7 @@ export const SignedUp = ({ user }: { user: Schemas['User'] }) => {
       <Stack align="flex-start" gap="xs">
         <Text size="sm">{t('sign_up.waiting_help')}</Text>
         <Failure error={approve.error} />
-        <Button size="xs" loading={approve.isPending} onClick={() => approve.mutate()}>
+        <Button size="xs" {...approve.button()}>
           {t('sign_up.approve')}
         </Button>
       </Stack>

@@ -1,14 +1,20 @@
-import { Alert, Anchor, Button, ColorInput, Progress, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
+import { Alert, Anchor, Button, ColorInput, Progress, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core'
+import { useMutation, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
+import { useAct, type Sure } from '../parts/act'
 import { AdminTokens } from '../parts/admin-tokens'
-import { lines, useForm } from '../parts/form'
-import { Danger, Dialog, Failure, Listing, Loading, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Danger, Dialog } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { useEdit, useForm } from '../parts/form'
+import { Listing } from '../parts/listing'
+import { lines } from '../parts/parse'
+import { Loading, Page, Section, State, type Back } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
-import { RecordPage, settingsTab } from '../parts/record'
+import { isLoaded, RecordPage, settingsTab } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import type { Key } from '../text/en'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 
@@ -93,18 +99,11 @@ const New = ({ onClose }: { onClose: () => void }) => {
   )
   return (
     <Dialog opened title={t('tenants.new')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput label={t('tenants.id')} description={t('tenants.id_help')} required data-autofocus {...form.text('id')} />
-          <TextInput label={t('access.display')} {...form.text('display_name')} />
-          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form of={form} act={create}>
+        <TextInput label={t('tenants.id')} description={t('tenants.id_help')} required data-autofocus {...form.text('id')} />
+        <TextInput label={t('access.display')} {...form.text('display_name')} />
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }
@@ -118,16 +117,13 @@ const One = ({ id }: { id: string }) => {
     refetchInterval: (q) => (q.state.data?.state === 'deleting' && !q.state.error ? 1000 : false),
   })
   const resume = useAct(() => call('post', '/admin/v1/tenants/{id}/resume', { path: { id } }), lists)
-  const remove = useAct(
-    (sure: { force?: true }) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: { ...sure, wait: 'gateways' } }),
-    lists,
-    undefined,
-    false,
-  ) // the page shows the progress
+  const remove = useMutation({
+    mutationFn: (query: Sure) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: { ...query, wait: 'gateways' } }),
+  })
   const receipt = remove.data && <Receipt of={remove.data} waiting={false} />
   const holds = remove.error instanceof Problem && (remove.error.members.holds as Record<string, number> | undefined)
   if (tenant.isPending) return <Loading />
-  if (tenant.isError)
+  if (!isLoaded(tenant))
     return (
       <Page title={id} back={back}>
         {tenant.data ? <Alert>{t('tenants.gone')}</Alert> : <Failure error={tenant.error} />}
@@ -153,9 +149,7 @@ const One = ({ id }: { id: string }) => {
       act={(query) => call('post', '/admin/v1/tenants/{id}/suspend', { path: { id }, query })}
     />
   ) : (
-    <Button loading={resume.isPending} onClick={() => resume.mutate()}>
-      {t('tenants.resume')}
-    </Button>
+    <Button {...resume.button()}>{t('tenants.resume')}</Button>
   )
   return (
     <RecordPage
@@ -203,7 +197,7 @@ const One = ({ id }: { id: string }) => {
           </Anchor>,
         ],
       ]}
-      tabs={[settingsTab(<Looks now={x} key={JSON.stringify(x)} />)]}
+      tabs={[settingsTab(<Looks now={x} />)]}
     >
       <AdminTokens tenant={id} />
     </RecordPage>
@@ -227,18 +221,18 @@ const Deleting = ({ now }: { now: Tenant }) => {
 
 const Looks = ({ now }: { now: Tenant }) => {
   const t = useText()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     display_name: now.display_name,
     hosts: now.hosts.join('\n'),
     logo_uri: now.branding?.logo_uri ?? '',
     accent: now.branding?.accent ?? '',
     background: now.branding?.background ?? '',
-  })
+  }))
   const save = useAct(
     () =>
       call('patch', '/admin/v1/tenants/{id}', {
         path: { id: now.id },
-        body: form.patch((v) => ({
+        ...form.edit((v) => ({
           display_name: v.display_name,
           hosts: lines(v.hosts),
           branding: { logo_uri: v.logo_uri || null, accent: v.accent || null, background: v.background || null },
@@ -248,25 +242,18 @@ const Looks = ({ now }: { now: Tenant }) => {
   )
   return (
     <Section title={t('tenants.looks')} intro={t('tenants.looks_help')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput label={t('access.display')} {...form.text('display_name')} />
-            <TextInput label={t('tenants.logo')} type="url" {...form.text('logo_uri')} />
-            <ColorInput label={t('tenants.accent')} format="hex" withEyeDropper={false} {...form.pick('accent')} />
-            <ColorInput label={t('tenants.background')} format="hex" withEyeDropper={false} {...form.pick('background')} />
-          </SimpleGrid>
-          {now.id !== 'default' && (
-            <Textarea label={t('tenants.hosts')} description={t('tenants.hosts_help')} autosize minRows={1} {...form.text('hosts')} />
-          )}
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <TextInput label={t('access.display')} {...form.text('display_name')} />
+          <TextInput label={t('tenants.logo')} type="url" {...form.text('logo_uri')} />
+          <ColorInput label={t('tenants.accent')} format="hex" withEyeDropper={false} {...form.pick('accent')} />
+          <ColorInput label={t('tenants.background')} format="hex" withEyeDropper={false} {...form.pick('background')} />
+        </SimpleGrid>
+        {now.id !== 'default' && (
+          <Textarea label={t('tenants.hosts')} description={t('tenants.hosts_help')} autosize minRows={1} {...form.text('hosts')} />
+        )}
+        <Submit />
+      </Form>
     </Section>
   )
 }

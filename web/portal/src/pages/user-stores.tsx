@@ -1,16 +1,20 @@
 import { Button, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
 import { Check } from '../parts/check'
-import { lines, useForm } from '../parts/form'
+import { useEdit } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
-import { Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
-import { Delete, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { lines, wholeOf } from '../parts/parse'
+import { Page, Section, State, type Back } from '../parts/parts'
+import { Delete, isLoaded, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
 import { RoleMappingInput } from '../parts/rows-input'
+import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
 const lists = ['stores'] as const
@@ -81,8 +85,8 @@ const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
   const [somebody, setSomebody] = useState('')
-  const store = useQuery({ queryKey: ['stores', id], queryFn: ({ signal }) => call('get', '/admin/v1/user-stores/{id}', { path, signal }) })
-  if (!store.isSuccess) return <Unloaded query={store} title={id} back={back} />
+  const store = useGet(['stores', id], '/admin/v1/user-stores/{id}', { path })
+  if (!isLoaded(store)) return <Unloaded query={store} title={id} back={back} />
   const s = store.data
   return (
     <RecordPage
@@ -117,7 +121,7 @@ const One = ({ id }: { id: string }) => {
         [t('stores.user_base'), s.user_base],
         [t('stores.group_base'), s.group_base],
       ]}
-      tabs={[settingsTab(<Edit now={s} exists key={JSON.stringify(s)} />)]}
+      tabs={[settingsTab(<Edit now={s} exists />)]}
     >
       <Check
         intro={t('stores.check_help')}
@@ -129,10 +133,14 @@ const One = ({ id }: { id: string }) => {
   )
 }
 
+/** usualMapping is what a store without a mapping reads (identity/provision.go). Any mapping replaces all of it. */
+const usualMapping =
+  'mail = email\ndisplayName = name\ngivenName = given_name\nsn = family_name\ntelephoneNumber = phone_number\npreferredLanguage = locale'
+
 const Edit = ({ now, exists }: { now: Partial<Store>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now.name ?? '',
     type: now.type ?? 'ldap',
     enabled: now.enabled ?? true,
@@ -146,17 +154,17 @@ const Edit = ({ now, exists }: { now: Partial<Store>; exists?: boolean }) => {
     user_filter: now.user_filter ?? '',
     login_attributes: now.login_attributes ?? [],
     group_base: now.group_base ?? '',
-    claim_mapping: pairsToText(now.claim_mapping),
+    claim_mapping: pairsToText(now.claim_mapping) || usualMapping,
     role_mapping: now.role_mapping ?? [],
     trust_email: now.trust_email ?? false,
     password_change_url: now.password_change_url ?? '',
-  })
+  }))
   const v = form.values
   const bodyOf = (v: typeof form.values) => ({
     ...v,
-    order: Number(v.order),
+    order: wholeOf('order', v.order, true),
     urls: lines(v.urls),
-    claim_mapping: pairsOf(v.claim_mapping),
+    claim_mapping: v.claim_mapping === usualMapping ? [] : pairsOf(v.claim_mapping),
     bind_password: v.bind_password || undefined,
     login_attributes: v.login_attributes.length ? v.login_attributes : undefined,
     user_filter: v.user_filter || undefined,
@@ -168,90 +176,72 @@ const Edit = ({ now, exists }: { now: Partial<Store>; exists?: boolean }) => {
   const save = useAct(
     () =>
       exists
-        ? call('patch', '/admin/v1/user-stores/{id}', { path, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/user-stores/{id}', { path, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/user-stores', { body: bodyOf(v) }),
     lists,
     () => exists || go(kinds.stores.page(v.name)),
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <Section title={t('stores.where')}>
-          <Stack>
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput
-                label={t('stores.domain')}
-                description={t('stores.domain_help')}
-                required
-                disabled={exists}
-                {...form.text('name')}
-              />
-              <NativeSelect
-                label={t('managers.type')}
-                data={types}
-                value={v.type}
-                onChange={(e) => form.set('type', e.currentTarget.value as 'ldap')}
-              />
-              <TextInput label={t('stores.order')} description={t('stores.order_help')} inputMode="numeric" {...form.text('order')} />
-            </SimpleGrid>
-            <Textarea label={t('stores.urls')} description={t('stores.urls_help')} required autosize minRows={2} {...form.text('urls')} />
-            <Checkbox label={t('stores.start_tls')} {...form.flag('start_tls')} />
-            <Textarea
-              label={t('stores.certificates')}
-              description={t('stores.certificates_help')}
-              autosize
-              minRows={2}
-              maxRows={6}
-              {...form.text('certificates')}
+    <Form of={form} act={save}>
+      <Section title={t('stores.where')}>
+        <Stack>
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('stores.domain')} description={t('stores.domain_help')} required disabled={exists} {...form.text('name')} />
+            <NativeSelect label={t('managers.type')} data={types} {...form.text('type')} />
+            <TextInput label={t('stores.order')} description={t('stores.order_help')} inputMode="numeric" {...form.text('order')} />
+          </SimpleGrid>
+          <Textarea label={t('stores.urls')} description={t('stores.urls_help')} required autosize minRows={2} {...form.text('urls')} />
+          <Checkbox label={t('stores.start_tls')} {...form.flag('start_tls')} />
+          <Textarea
+            label={t('stores.certificates')}
+            description={t('stores.certificates_help')}
+            autosize
+            minRows={2}
+            maxRows={6}
+            {...form.text('certificates')}
+          />
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('stores.bind_dn')} {...form.text('bind_dn')} />
+            <PasswordInput
+              label={t('users.password')}
+              autoComplete="off"
+              placeholder={exists ? t('managers.secret_kept') : ''}
+              {...form.text('bind_password')}
             />
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('stores.bind_dn')} {...form.text('bind_dn')} />
-              <PasswordInput
-                label={t('users.password')}
-                autoComplete="off"
-                placeholder={exists ? t('managers.secret_kept') : ''}
-                {...form.text('bind_password')}
-              />
-            </SimpleGrid>
-            {!exists && <Switch label={t('common.enabled')} description={t('stores.enabled_help')} {...form.flag('enabled')} />}
-          </Stack>
-        </Section>
-        <Section title={t('stores.people')}>
-          <Stack>
-            <TextInput label={t('stores.user_base')} required {...form.text('user_base')} />
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('stores.user_filter')} {...form.text('user_filter')} />
-              <TagsInput
-                label={t('stores.login_attributes')}
-                placeholder={v.login_attributes.length ? '' : t('common.default')}
-                {...form.pick('login_attributes')}
-              />
-              <TextInput label={t('stores.group_base')} description={t('stores.group_base_help')} {...form.text('group_base')} />
-              <TextInput
-                label={t('stores.change_url')}
-                description={t('stores.change_url_help')}
-                type="url"
-                {...form.text('password_change_url')}
-              />
-            </SimpleGrid>
-            <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
-            <Textarea
-              label={t('stores.claims')}
-              description={t('stores.mapping_help')}
-              autosize
-              minRows={2}
-              {...form.text('claim_mapping')}
+          </SimpleGrid>
+          {!exists && <Switch label={t('common.enabled')} description={t('stores.enabled_help')} {...form.flag('enabled')} />}
+        </Stack>
+      </Section>
+      <Section title={t('stores.people')}>
+        <Stack>
+          <TextInput label={t('stores.user_base')} required {...form.text('user_base')} />
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('stores.user_filter')} {...form.text('user_filter')} />
+            <TagsInput
+              label={t('stores.login_attributes')}
+              placeholder={v.login_attributes.length ? '' : t('common.default')}
+              {...form.pick('login_attributes')}
             />
-            <Checkbox label={t('stores.trust_email')} {...form.flag('trust_email')} />
-          </Stack>
-        </Section>
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+            <TextInput label={t('stores.group_base')} description={t('stores.group_base_help')} {...form.text('group_base')} />
+            <TextInput
+              label={t('stores.change_url')}
+              description={t('stores.change_url_help')}
+              type="url"
+              {...form.text('password_change_url')}
+            />
+          </SimpleGrid>
+          <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
+          <Textarea
+            label={t('stores.claims')}
+            description={t('stores.mapping_help')}
+            autosize
+            minRows={2}
+            {...form.text('claim_mapping')}
+          />
+          <Checkbox label={t('stores.trust_email')} {...form.flag('trust_email')} />
+        </Stack>
+      </Section>
+      <Submit />
+    </Form>
   )
 }

@@ -3,12 +3,18 @@ import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
+import { useAct, type Sure } from '../parts/act'
 import { BinLink } from '../parts/bin'
-import { sure, useForm } from '../parts/form'
-import { Danger, Dialog, Failure, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Danger, Dialog, Once } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { useEdit, useForm } from '../parts/form'
+import { Listing, Rows } from '../parts/listing'
+import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Endings } from '../parts/receipt'
-import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Form, Submit } from '../parts/submit'
 import { UserMail } from '../parts/user-mail'
 import type { Key } from '../text/en'
 import { moment, useText } from '../text/text'
@@ -73,11 +79,12 @@ const unlocking = (id: string) => call('delete', '/admin/v1/users/{id}/lockout',
 /** Locked lists any accounts that are locked after too many wrong passwords. */
 const Locked = () => {
   const t = useText()
-  const list = useQuery({
-    queryKey: ['users', 'locked'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { locked: true, order: 'name', limit: 50 }, signal }),
-    refetchInterval: 30_000,
-  })
+  const list = useGet(
+    ['users', 'locked'],
+    '/admin/v1/users',
+    { query: { locked: true, order: 'name', limit: 50 } },
+    { refetchInterval: 30_000 },
+  )
   const unlock = useAct(unlocking, lists, undefined, 'users.unlocked')
   if (!list.data?.items.length) return null
   return (
@@ -93,12 +100,7 @@ const Locked = () => {
             head: `!${t('common.actions')}`,
             end: true,
             cell: (u) => (
-              <Button
-                size="compact-sm"
-                variant="subtle"
-                loading={unlock.isPending && unlock.variables === u.id}
-                onClick={() => unlock.mutate(u.id)}
-              >
+              <Button size="compact-sm" variant="subtle" {...unlock.button(u.id)}>
                 {t('users.unlock')}
               </Button>
             ),
@@ -146,29 +148,22 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   )
   return (
     <Dialog title={t('users.new')} opened={opened} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput label={t('users.username')} required autoComplete="off" data-autofocus {...form.text('username')} />
-          <TextInput label={t('users.full_name')} autoComplete="off" {...form.text('name')} />
-          <TextInput label={t('users.email')} type="email" autoComplete="off" {...form.text('email')} />
-          <PasswordInput
-            label={t('users.password')}
-            description={t('mail.no_password')}
-            autoComplete="new-password"
-            {...form.text('password')}
-          />
-          <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
-          {builtInRoles.map((role) => (
-            <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
-          ))}
-          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form of={form} act={create}>
+        <TextInput label={t('users.username')} required autoComplete="off" data-autofocus {...form.text('username')} />
+        <TextInput label={t('users.full_name')} autoComplete="off" {...form.text('name')} />
+        <TextInput label={t('users.email')} type="email" autoComplete="off" {...form.text('email')} />
+        <PasswordInput
+          label={t('users.password')}
+          description={t('mail.no_password')}
+          autoComplete="new-password"
+          {...form.text('password')}
+        />
+        <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
+        {builtInRoles.map((role) => (
+          <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
+        ))}
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }
@@ -226,14 +221,14 @@ const One = ({ id }: { id: string }) => {
   const t = useText()
   const [link, setLink] = useState<string>()
   const path = { id }
-  const user = useQuery({ queryKey: ['users', id], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}', { path, signal }) })
+  const user = useGet(['users', id], '/admin/v1/users/{id}', { path })
   const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
   const reset = useAct(
     () => call('post', '/admin/v1/users/{id}/reset-link', { path }),
     lists,
     (r) => setLink(r.url),
   )
-  if (!user.isSuccess) return <Unloaded query={user} title={id} back={back} />
+  if (!isLoaded(user)) return <Unloaded query={user} title={id} back={back} />
   const u = user.data
   const warning = (text: Key) => ({
     title: u.username,
@@ -293,17 +288,17 @@ const One = ({ id }: { id: string }) => {
         [t('common.created'), moment(t, u.created_at)],
       ]}
       tabs={[
-        settingsTab(<Profile id={id} now={u} key={u.generation} />),
+        settingsTab(<Profile id={id} now={u} />),
         { id: 'sign-ins', label: 'tab.sign_ins', content: <SignIns id={id} username={u.username} /> },
       ]}
     >
       <Section title={t('users.password')}>
         <Stack>
           <Group gap="xs">
-            <Button variant="light" loading={reset.isPending} onClick={() => reset.mutate()}>
+            <Button variant="light" {...reset.button()}>
               {t('users.reset')}
             </Button>
-            <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>
+            <Button variant="default" {...unlock.button()}>
               {t('users.unlock')}
             </Button>
           </Group>
@@ -322,18 +317,9 @@ const One = ({ id }: { id: string }) => {
 const SignIns = ({ id, username }: { id: string; username: string }) => {
   const t = useText()
   const path = { id }
-  const sessions = useQuery({
-    queryKey: ['users', id, 'sessions'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/sessions', { path, signal }),
-  })
-  const consents = useQuery({
-    queryKey: ['users', id, 'consents'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }),
-  })
-  const factors = useQuery({
-    queryKey: ['users', id, 'credentials'],
-    queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }),
-  })
+  const sessions = useGet(['users', id, 'sessions'], '/admin/v1/users/{id}/sessions', { path })
+  const consents = useGet(['users', id, 'consents'], '/admin/v1/users/{id}/consents', { path })
+  const factors = useGet(['users', id, 'credentials'], '/admin/v1/users/{id}/credentials', { path })
   return (
     <>
       <Section
@@ -386,7 +372,7 @@ const SignIns = ({ id, username }: { id: string; username: string }) => {
             rows={factors.data!.items}
             rowKey={(c) => c.id}
             columns={[
-              { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}` as Key) },
+              { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}`) },
               { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
               {
                 head: `!${t('common.actions')}`,
@@ -395,7 +381,7 @@ const SignIns = ({ id, username }: { id: string; username: string }) => {
                   <Danger
                     subtle
                     label={t('common.delete')}
-                    title={t(`users.factor.${c.kind}` as Key)}
+                    title={t(`users.factor.${c.kind}`)}
                     text={c.name ?? ''}
                     act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
                     changes={lists}
@@ -440,20 +426,20 @@ const read = (id: string) => call('get', '/admin/v1/users/{id}', { path: { id } 
 
 const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>> }) => {
   const t = useText()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now.name ?? '',
     email: now.email ?? '',
     email_verified: Boolean(now.email_verified),
     roles: now.roles ?? [],
     groups: now.groups ?? [],
-  })
+  }))
   const v = form.values
   const save = useAct(
-    (query: ReturnType<typeof sure>) =>
+    (query: Sure) =>
       call('patch', '/admin/v1/users/{id}', {
         path: { id },
         query,
-        match: `"${now.generation}"`,
+        seen: form.seen,
         body: { ...v, name: v.name || null, email: v.email || null, email_verified: now.user_store ? undefined : v.email_verified },
       }),
     lists,
@@ -464,36 +450,25 @@ const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>
   }
   return (
     <Section>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(sure(save.error), { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput label={t('users.full_name')} {...form.text('name')} />
-            <Stack gap="xs">
-              <TextInput
-                label={t('users.email')}
-                type="email"
-                {...form.text('email')}
-                onChange={(e) => changeAddress(e.currentTarget.value)}
-              />
-              {v.email && !now.user_store && (
-                <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />
-              )}
-            </Stack>
-            <ListPicker of="roles" label={t('users.roles')} {...form.pick('roles')} />
-            <ListPicker of="groups" label={t('users.groups')} {...form.pick('groups')} />
-          </SimpleGrid>
-          <Submit
-            error={form.rest}
-            busy={save.isPending}
-            label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : undefined}
-          />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <TextInput label={t('users.full_name')} {...form.text('name')} />
+          <Stack gap="xs">
+            <TextInput
+              label={t('users.email')}
+              type="email"
+              {...form.text('email')}
+              onChange={(e) => changeAddress(e.currentTarget.value)}
+            />
+            {v.email && !now.user_store && (
+              <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />
+            )}
+          </Stack>
+          <ListPicker of="roles" label={t('users.roles')} {...form.pick('roles')} />
+          <ListPicker of="groups" label={t('users.groups')} {...form.pick('groups')} />
+        </SimpleGrid>
+        <Submit />
+      </Form>
     </Section>
   )
 }

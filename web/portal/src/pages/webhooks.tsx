@@ -1,14 +1,20 @@
 import { Alert, Anchor, Badge, Button, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
-import { useForm } from '../parts/form'
+import { useAct } from '../parts/act'
+import { Danger, Dialog, Once } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { useEdit, useForm } from '../parts/form'
+import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { Danger, Dialog, Failure, Listing, Once, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
-import { Delete, RecordPage, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Page, Section, State, type Back } from '../parts/parts'
+import { askToEndSecret } from '../parts/question'
+import { Delete, isLoaded, RecordPage, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
+import { Form, Submit } from '../parts/submit'
 import { localTime, secondsOf } from '../parts/time'
 import { count, duration, moment, span, useText, type Text as Texts } from '../text/text'
 
@@ -112,14 +118,10 @@ const New = () => {
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const hook = useQuery({
-    queryKey: [...lists, id],
-    queryFn: ({ signal }) => call('get', '/admin/v1/webhooks/{id}', { path, signal }),
-    refetchInterval: refresh,
-  })
-  if (!hook.data) return <Unloaded query={hook} title={id} back={back} />
+  const hook = useGet([...lists, id], '/admin/v1/webhooks/{id}', { path }, { refetchInterval: refresh })
+  if (!isLoaded(hook)) return <Unloaded query={hook} title={id} back={back} />
   const w = hook.data
-  const { status: s, ...settings } = w // the form must outlast a new status
+  const s = w.status
   return (
     <RecordPage
       title={w.name}
@@ -152,7 +154,7 @@ const One = ({ id }: { id: string }) => {
         [t('hooks.last_error'), s.last_error && `${moment(t, s.failed_at)}: ${s.last_error}`],
         [t('hooks.missed'), s.missed ? count(t, s.missed) : undefined],
       ]}
-      tabs={[settingsTab(<Edit now={w} key={JSON.stringify(settings)} />)]}
+      tabs={[settingsTab(<Edit now={w} />)]}
     >
       <Delivery of={w} />
       <Secret of={w} />
@@ -177,7 +179,7 @@ const Delivery = ({ of: { name, status } }: { of: Webhook }) => {
           </Text>
         )}
         <Group>
-          <Button variant="light" loading={test.isPending} onClick={() => test.mutate()}>
+          <Button variant="light" {...test.button()}>
             {t('hooks.test')}
           </Button>
           <Button variant="default" onClick={() => setReplaying(true)}>
@@ -185,7 +187,7 @@ const Delivery = ({ of: { name, status } }: { of: Webhook }) => {
           </Button>
           {status.failing_since && (
             <>
-              <Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>
+              <Button variant="default" {...retry.button()}>
                 {t('hooks.retry')}
               </Button>
               <Danger
@@ -222,24 +224,17 @@ const Replay = ({ name, done }: { name: string; done: () => void }) => {
     'notice.done',
   )
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        replay.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <TextInput
-          label={t('hooks.since')}
-          description={t('hooks.since_help')}
-          type="datetime-local"
-          required
-          data-autofocus
-          {...form.text('since')}
-        />
-        <Submit error={form.rest} busy={replay.isPending} label={t('hooks.replay')} />
-      </Stack>
-    </form>
+    <Form of={form} act={replay}>
+      <TextInput
+        label={t('hooks.since')}
+        description={t('hooks.since_help')}
+        type="datetime-local"
+        required
+        data-autofocus
+        {...form.text('since')}
+      />
+      <Submit label={t('hooks.replay')} />
+    </Form>
   )
 }
 
@@ -248,8 +243,10 @@ const Secret = ({ of: { name, status } }: { of: Webhook }) => {
   const [rotating, setRotating] = useState(false)
   const [keep, setKeep] = useState('86400')
   const [secret, setSecret] = useState<string>()
+  const before = async () =>
+    (await call('get', '/admin/v1/webhooks/{id}', { path: { id: idOf(name) } })).status.previous_secret_expires_at && askToEndSecret(t)
   const rotate = useAct(
-    () => call('post', '/admin/v1/webhooks/{id}/secret', { path: { id: idOf(name) }, body: { keep: Number(keep) } }),
+    () => call('post', '/admin/v1/webhooks/{id}/secret', { path: { id: idOf(name) }, body: { keep: Number(keep) }, before }),
     lists,
     (made) => {
       setRotating(false)
@@ -273,23 +270,16 @@ const Secret = ({ of: { name, status } }: { of: Webhook }) => {
         </Group>
       </Stack>
       <Dialog title={t('clients.rotate')} opened={rotating} onClose={() => setRotating(false)}>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            rotate.mutate()
-          }}
-        >
-          <Stack>
-            <NativeSelect
-              label={t('secret.keep')}
-              data={overlaps}
-              value={keep}
-              onChange={(e) => setKeep(e.currentTarget.value)}
-              data-autofocus
-            />
-            <Submit error={rotate.error} busy={rotate.isPending} />
-          </Stack>
-        </form>
+        <Form act={rotate}>
+          <NativeSelect
+            label={t('secret.keep')}
+            data={overlaps}
+            value={keep}
+            onChange={(e) => setKeep(e.currentTarget.value)}
+            data-autofocus
+          />
+          <Submit />
+        </Form>
       </Dialog>
       {secret && (
         <Once title={t('hooks.secret')} values={[{ label: t('hooks.secret'), value: secret }]} onClose={() => setSecret(undefined)} />
@@ -302,63 +292,56 @@ const Edit = ({ now }: { now?: Webhook }) => {
   const t = useText()
   const [, go] = useLocation()
   const [created, setCreated] = useState<Webhook>()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now?.name ?? '',
     description: now?.description ?? '',
     enabled: now?.enabled ?? true,
     url: now?.url ?? '',
     events: now?.events ?? [],
     ...tlsValues(now ?? {}),
-  })
+  }))
   const v = form.values
   const bodyOf = (x: typeof v) => ({ ...x, ...tlsOf(x) })
   const save = useAct(
     () =>
       now
-        ? call('patch', '/admin/v1/webhooks/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) })
+        ? call('patch', '/admin/v1/webhooks/{id}', { path: { id: idOf(v.name) }, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/webhooks', { body: bodyOf(v) }),
     lists,
     (w) => now || setCreated(w),
   )
   return (
     <>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Section title={t('hooks.receiver')}>
-            <Stack>
-              <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
-              <TextInput label={t('common.description')} {...form.text('description')} />
-              <TextInput
-                type="url"
-                label={t('hooks.url')}
-                description={t('hooks.url_help')}
-                placeholder="https://crm.example/keyraft"
-                required
-                {...form.text('url')}
-              />
-              <TagsInput
-                label={t('hooks.events')}
-                description={t('hooks.events_help')}
-                data={suggestions}
-                splitChars={[' ', ',']}
-                {...form.pick('events')}
-              />
-              {!now && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
-            </Stack>
-          </Section>
-          <Section title={t('hooks.tls')}>
-            <Stack>
-              <TLSFields text={form.text} now={now} />
-            </Stack>
-          </Section>
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <Section title={t('hooks.receiver')}>
+          <Stack>
+            <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
+            <TextInput label={t('common.description')} {...form.text('description')} />
+            <TextInput
+              type="url"
+              label={t('hooks.url')}
+              description={t('hooks.url_help')}
+              placeholder="https://crm.example/keyraft"
+              required
+              {...form.text('url')}
+            />
+            <TagsInput
+              label={t('hooks.events')}
+              description={t('hooks.events_help')}
+              data={suggestions}
+              splitChars={[' ', ',']}
+              {...form.pick('events')}
+            />
+            {!now && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+          </Stack>
+        </Section>
+        <Section title={t('hooks.tls')}>
+          <Stack>
+            <TLSFields text={form.text} now={now} />
+          </Stack>
+        </Section>
+        <Submit />
+      </Form>
       {created?.secret && (
         <Once
           title={t('hooks.secret')}

@@ -4,9 +4,9 @@ import { useEffect, useRef } from 'react'
 import { call, onDiscard, onWrite } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
+import { Failure } from './failure'
 import { builtIn } from './mapping'
-import { Failure } from './parts'
-import { useQuestion } from './question'
+import { ask, Questions } from './question'
 
 type Schemas = components['schemas']
 type Changes = Schemas['AccessChanges']
@@ -129,7 +129,6 @@ const shutsOut = (method: string, body: unknown) => {
 /** LossQuestion asks before any write of the portal by which callers may lose an API, or a developer her draft. The shell renders it once. */
 export const LossQuestion = () => {
   const t = useText()
-  const { ask, dialog } = useQuestion()
   useEffect(() => {
     onWrite(async (method, path, o) => {
       if (!costlyWrites.some((form) => form.test(`${method} ${path}`)) || (o.query && 'dry_run' in o.query)) return
@@ -153,5 +152,5 @@ export const LossQuestion = () => {
       onDiscard(undefined)
     }
   })
-  return dialog
+  return <Questions />
 }

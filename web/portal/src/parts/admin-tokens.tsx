@@ -1,12 +1,17 @@
-import { Button, NativeSelect, Stack, Switch, Text, TextInput } from '@mantine/core'
+import { Button, NativeSelect, Switch, Text, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
 import { base, call } from '../api/client'
 import { duration, moment, units, useText } from '../text/text'
-import { sure, useForm } from './form'
-import { Danger, Dialog, Failure, Listing, Once, Section, Submit, useAct } from './parts'
+import { sure, useAct, type Sure } from './act'
+import { Danger, Dialog, Once } from './dialog'
+import { Failure } from './failure'
+import { useForm } from './form'
+import { Listing } from './listing'
+import { Section } from './parts'
 import { SessionContext } from './session'
+import { Form, Submit } from './submit'
 
 // list fetches a tenant's admin tokens, or the cluster's admin tokens if id is undefined.
 const list = (id: string | undefined, query: { cursor?: string }, signal: AbortSignal) =>
@@ -92,8 +97,7 @@ const ByAccount = () => {
   const path = { id: 'default' }
   const now = useQuery({ queryKey: ['tenants', path.id], queryFn: () => call('get', '/admin/v1/tenants/{id}', { path }) })
   const set = useAct(
-    ({ on, ...query }: { on: boolean } & ReturnType<typeof sure>) =>
-      call('patch', '/admin/v1/tenants/{id}', { path, query, body: { operates_cluster: on } }),
+    ({ on, ...query }: { on: boolean } & Sure) => call('patch', '/admin/v1/tenants/{id}', { path, query, body: { operates_cluster: on } }),
     ['tenants'],
     (_, { on }) => {
       if (on || operator) return
@@ -132,33 +136,19 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
   )
   return (
     <Dialog opened title={t('tokens.new')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput label={t('tokens.for')} description={t('tokens.for_help')} required data-autofocus {...form.text('name')} />
-          <NativeSelect
-            label={t('registration.ttl')}
-            data={[
-              ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })),
-              { value: '0', label: t('tokens.for_ever') },
-            ]}
-            value={v.days}
-            onChange={(e) => form.set('days', e.currentTarget.value)}
-          />
-          {!tenant && (
-            <Switch
-              label={t('tokens.backup_only')}
-              checked={v.backup_only}
-              onChange={(e) => form.set('backup_only', e.currentTarget.checked)}
-            />
-          )}
-          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form of={form} act={create}>
+        <TextInput label={t('tokens.for')} description={t('tokens.for_help')} required data-autofocus {...form.text('name')} />
+        <NativeSelect
+          label={t('registration.ttl')}
+          data={[
+            ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })),
+            { value: '0', label: t('tokens.for_ever') },
+          ]}
+          {...form.text('days')}
+        />
+        {!tenant && <Switch label={t('tokens.backup_only')} {...form.flag('backup_only')} />}
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }

@@ -1,19 +1,25 @@
-import { Button, Checkbox, Code, Group, NativeSelect, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { Button, Checkbox, Code, Group, NativeSelect, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQueries, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
+import { useAct } from './act'
 import { useEntry, type EntryPage } from './catalogue'
+import { Danger, Dialog, Once } from './dialog'
+import { Failure } from './failure'
 import { useForm } from './form'
-import { Danger, Dialog, Empty, Failure, Once, Rows, Section, State, Submit, useAct } from './parts'
+import { Rows } from './listing'
+import { useOperations, type Operation } from './openapi'
+import { Empty, Section, State } from './parts'
 import { ListPicker } from './picker'
 import { Receipt } from './receipt'
 import { refs } from './record'
 import { finder } from './references'
-import { useOperations, type Operation } from './openapi'
 import { anyPath, firstToTry, metSet, requestFor } from './request'
 import { quote } from './snippets'
+import { Form, Submit } from './submit'
 
 type KeyType = components['schemas']['APIKey']['key_type']
 type NewKey = components['schemas']['NewAPIKey']
@@ -180,60 +186,51 @@ const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { do
   )
   return (
     <Dialog opened title={t('api_keys.new')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <TextInput label={t('common.name')} description={t('api_keys.name_help')} data-autofocus {...form.text('name')} />
-          <NativeSelect
-            label={t('apps.for')}
-            data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`apps.type.${value}`) }))}
-            {...form.text('key_type')}
-          />
-          <ListPicker
-            of="catalogue"
-            find={find}
-            label={t('api_keys.only_apis')}
-            description={t('api_keys.only_apis_help')}
-            {...form.pick('apis')}
-            onChange={(apis) => {
-              form.set('apis', apis)
-              form.set('scopes', undefined)
-            }}
-          />
-          {scopes.length > 0 && (
-            <Checkbox.Group
-              label={t('apis.scopes')}
-              value={v.scopes ?? scopes}
-              onChange={(chosen) => form.set('scopes', chosen)}
-              error={form.errorOf('scopes')}
-            >
-              <Group mt="xs">
-                {scopes.map((s) => (
-                  <Checkbox key={s} value={s} label={s} />
-                ))}
-              </Group>
-            </Checkbox.Group>
-          )}
-          <NativeSelect
-            label={t('api_keys.expires')}
-            value={v.expires_in}
-            onChange={(e) => form.set('expires_in', e.currentTarget.value)}
-            error={form.errorOf('expires_in')}
-            data={lifetimes.map((days) => ({ value: String(days), label: days ? t('api_keys.days', { days }) : t('common.never') }))}
-          />
-          <TagsInput
-            label={t('api_keys.networks')}
-            description={t('api_keys.networks_help')}
-            placeholder="192.0.2.0/24"
-            {...form.pick('networks')}
-          />
-          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+      <Form of={form} act={create}>
+        <TextInput label={t('common.name')} description={t('api_keys.name_help')} data-autofocus {...form.text('name')} />
+        <NativeSelect
+          label={t('apps.for')}
+          data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`apps.type.${value}`) }))}
+          {...form.text('key_type')}
+        />
+        <ListPicker
+          of="catalogue"
+          find={find}
+          label={t('api_keys.only_apis')}
+          description={t('api_keys.only_apis_help')}
+          {...form.pick('apis')}
+          onChange={(apis) => {
+            form.set('apis', apis)
+            form.set('scopes', undefined)
+          }}
+        />
+        {scopes.length > 0 && (
+          <Checkbox.Group
+            label={t('apis.scopes')}
+            value={v.scopes ?? scopes}
+            onChange={(chosen) => form.set('scopes', chosen)}
+            error={form.errorOf('scopes')}
+          >
+            <Group mt="xs">
+              {scopes.map((s) => (
+                <Checkbox key={s} value={s} label={s} />
+              ))}
+            </Group>
+          </Checkbox.Group>
+        )}
+        <NativeSelect
+          label={t('api_keys.expires')}
+          {...form.text('expires_in')}
+          data={lifetimes.map((days) => ({ value: String(days), label: days ? t('api_keys.days', { days }) : t('common.never') }))}
+        />
+        <TagsInput
+          label={t('api_keys.networks')}
+          description={t('api_keys.networks_help')}
+          placeholder="192.0.2.0/24"
+          {...form.pick('networks')}
+        />
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }
@@ -249,11 +246,12 @@ const exampleFor = (api: EntryPage | null | undefined, operations: Operation[], 
 /** Shown shows a new key once, with a command that uses it. */
 const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const t = useText()
-  const first = useQuery({
-    queryKey: ['applications', made.application, 'first api'],
-    enabled: made.apis.length === 0,
-    queryFn: ({ signal }) => call('get', '/devportal/v1/subscriptions', { query: { application: made.application }, signal }),
-  }).data?.items.find((s) => s.state === 'active')?.api
+  const first = useGet(
+    ['applications', made.application, 'first api'],
+    '/devportal/v1/subscriptions',
+    { query: { application: made.application } },
+    { enabled: made.apis.length === 0 },
+  ).data?.items.find((s) => s.state === 'active')?.api
   const api = useEntry(made.apis[0] ?? first).data
   const header = api?.api_key_header?.split(',')[0].trim() || made.header
   const value = header.toLowerCase() === 'authorization' ? `Bearer ${made.key}` : made.key

@@ -4,10 +4,12 @@ import { useLocation } from 'wouter'
 import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
-import { useForm } from './form'
-import { Section, Submit, useAct } from './parts'
+import { useAct } from './act'
+import { useEdit } from './form'
+import { Section } from './parts'
 import { AudiencePicker, ListPicker, Picker } from './picker'
 import { SessionContext, useRights } from './session'
+import { Form, Submit } from './submit'
 
 type Application = components['schemas']['Application']
 type Attribute = { name: string; value: string }
@@ -22,7 +24,7 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
   const { sub, groups: mine = [] } = useContext(SessionContext)
   const [, go] = useLocation()
   const groups = [...new Set([...mine, ...(now.groups ?? [])])]
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     name: now.name,
     description: now.description ?? '',
     groups: now.groups ?? [],
@@ -30,7 +32,7 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
     access_token_format: now.access_token_format ?? 'jwt',
     default_audience: now.default_audience ?? '',
     attributes: attributesOf(now),
-  })
+  }))
   const v = form.values
   const save = useAct(
     async () => {
@@ -41,7 +43,7 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
       const attributes = Object.fromEntries([...gone, ...rows.map((r) => [r.name, r.value])])
       return call('patch', '/devportal/v1/applications/{id}', {
         path: { id: now.id },
-        match: `"${now.generation}"`,
+        seen: form.seen,
         body: { ...v, owner: v.owner || undefined, attributes },
       })
     },
@@ -52,50 +54,41 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
   )
   return (
     <Section>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput label={t('common.name')} required {...form.text('name')} />
-            <Textarea label={t('common.description')} autosize {...form.text('description')} />
-            {admin ? (
-              <ListPicker of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
-            ) : (
-              <MultiSelect
-                data={groups}
-                disabled={!groups.length}
-                label={t('apps.groups')}
-                description={t(groups.length ? 'apps.groups_help' : 'apps.no_groups')}
-                {...form.pick('groups')}
-              />
-            )}
-            <NativeSelect
-              label={t('clients.format')}
-              description={t('apps.format_help')}
-              data={['jwt', 'opaque']}
-              value={v.access_token_format}
-              onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')}
-              error={form.errorOf('access_token_format')}
+      <Form of={form} act={save}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <TextInput label={t('common.name')} required {...form.text('name')} />
+          <Textarea label={t('common.description')} autosize {...form.text('description')} />
+          {admin ? (
+            <ListPicker of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
+          ) : (
+            <MultiSelect
+              data={groups}
+              disabled={!groups.length}
+              label={t('apps.groups')}
+              description={t(groups.length ? 'apps.groups_help' : 'apps.no_groups')}
+              {...form.pick('groups')}
             />
-            <AudiencePicker {...form.pick('default_audience')} />
-            {admin && (
-              <Picker
-                of="users"
-                label={t('apps.owner')}
-                placeholder={t('apps.no_owner')}
-                known={now.owner_name ?? now.owner}
-                {...form.pick('owner')}
-              />
-            )}
-          </SimpleGrid>
-          <Attributes value={v.attributes} onChange={(x) => form.set('attributes', x)} error={form.errorOf('attributes')} />
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+          )}
+          <NativeSelect
+            label={t('clients.format')}
+            description={t('apps.format_help')}
+            data={['jwt', 'opaque']}
+            {...form.text('access_token_format')}
+          />
+          <AudiencePicker {...form.pick('default_audience')} />
+          {admin && (
+            <Picker
+              of="users"
+              label={t('apps.owner')}
+              placeholder={t('apps.no_owner')}
+              known={now.owner_name ?? now.owner}
+              {...form.pick('owner')}
+            />
+          )}
+        </SimpleGrid>
+        <Attributes {...form.pick('attributes')} />
+        <Submit />
+      </Form>
     </Section>
   )
 }

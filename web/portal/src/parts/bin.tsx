@@ -4,7 +4,7 @@ import { Link } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
-import type { Asked } from './parts'
+import type { Asked } from './listing'
 
 export type BinEntry = components['schemas']['DeletedRecord']
 export type BinKind = BinEntry['kind']

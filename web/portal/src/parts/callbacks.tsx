@@ -2,7 +2,7 @@ import { Box, Input, Stack, Text, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useRef, useState } from 'react'
 import { useText } from '../text/text'
-import { words } from './form'
+import { words } from './parse'
 
 // These patterns match a partly typed URL. Errors are hidden while the user types the scheme. Errors about the host
 // appear only when the user pauses.

@@ -4,8 +4,11 @@ import { useState } from 'react'
 import { call, collect, save } from '../api/client'
 import type { components } from '../api/schema'
 import { count, moment, useText, type Text as Texts } from '../text/text'
+import { useAct } from './act'
+import { Failure } from './failure'
+import { Rows, type Column } from './listing'
 import { idOf } from './mapping'
-import { Empty, Failure, Figure, Loading, Rows, Section, useAct, type Column } from './parts'
+import { Empty, Figure, Loading, Section } from './parts'
 import { describeLimits } from './plans'
 import { managerName } from './references'
 import { listSubscriptions } from './subscriptions'
@@ -120,7 +123,7 @@ const Statement = ({ api, createdAt }: { api: string; createdAt?: number }) => {
       <Failure error={download.error} />
       <Group align="end">
         <NativeSelect label={t('calls.month')} data={months} value={month} onChange={(e) => choose(e.currentTarget.value)} />
-        <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
+        <Button variant="default" {...download.button()}>
           {t('calls.download')}
         </Button>
       </Group>

@@ -1,7 +1,9 @@
 import { Button, List, Text } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useText } from '../text/text'
-import { Failure, Section, useAct } from './parts'
+import { useAct } from './act'
+import { Failure } from './failure'
+import { Section } from './parts'
 
 type Step = { step: string; ok: boolean; detail?: string; fix?: string }
 
@@ -48,7 +50,7 @@ export const Check = ({ intro, act, children }: { intro: string; act: () => Prom
       title={t('managers.check')}
       intro={intro}
       actions={
-        <Button variant="light" loading={check.isPending} onClick={() => check.mutate()}>
+        <Button variant="light" {...check.button()}>
           {t('managers.check_do')}
         </Button>
       }

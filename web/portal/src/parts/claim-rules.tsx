@@ -1,13 +1,16 @@
 import { Checkbox, Group, Input, NativeSelect, SimpleGrid, Stack, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState, type ChangeEvent } from 'react'
-import { call, Problem } from '../api/client'
+import { call } from '../api/client'
 import type { components } from '../api/schema'
-import type { Key } from '../text/en'
-import { useText, type Text } from '../text/text'
-import { useForm } from './form'
-import { Copyable, Section, Submit, useAct } from './parts'
+import { useText } from '../text/text'
+import { useAct } from './act'
+import { useEdit, useForm } from './form'
+import { isObject } from './merge'
+import { jsonOf } from './parse'
+import { Copyable, Section } from './parts'
 import { ListPicker, Picker } from './picker'
 import { RowsInput, type Bound } from './rows-input'
+import { Form, Submit } from './submit'
 
 type Rule = components['schemas']['ClaimRule']
 type Client = components['schemas']['Client']
@@ -18,18 +21,9 @@ type Row = Rule & { json?: string }
 export const rulesToRows = (rules: Rule[] = []) =>
   rules.map((rule): Row => (rule.source || typeof rule.value === 'string' ? rule : { ...rule, json: JSON.stringify(rule.value ?? null) }))
 
-/** parsed reads the JSON of a field, or throws a Problem that the form shows there. */
-const parsed = <T,>(t: Text, field: string, text: string) => {
-  try {
-    return JSON.parse(text) as T
-  } catch {
-    throw new Problem(400, 'invalid_request', t('rules.not_json'), field)
-  }
-}
-
 /** rulesOf reverses rulesToRows. */
-export const rulesOf = (t: Text, rows: Row[]) =>
-  rows.map(({ json, ...rule }): Rule => (json === undefined ? rule : { ...rule, value: parsed(t, 'claim_rules', json) }))
+export const rulesOf = (rows: Row[]) =>
+  rows.map(({ json, ...rule }): Rule => (json === undefined ? rule : { ...rule, value: jsonOf('claim_rules', json) }))
 
 const code = { autosize: true, minRows: 2, spellCheck: false, styles: { input: { fontFamily: 'monospace' } } }
 const targets = ['access_token', 'id_token', 'userinfo', 'introspection'] as const
@@ -111,7 +105,7 @@ const Origin = ({ rule, change }: RuleProps) => {
   }
   const isListed = ['text', 'json', ...described, ...fields, ...ofKeycloak].includes(origin)
   const data = [
-    ...[...described, 'text', 'json'].map((value) => ({ value, label: t(`rules.from.${value}` as Key) })),
+    ...([...described, 'text', 'json'] as const).map((value) => ({ value, label: t(`rules.from.${value}`) })),
     { group: t('rules.fields'), items: isListed ? fields : [...fields, origin] },
     { group: 'Keycloak', items: ofKeycloak },
   ]
@@ -214,8 +208,6 @@ const Refinements = ({ rule, change }: RuleProps) => {
   )
 }
 
-const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null && !Array.isArray(value)
-
 /** replacing returns the merge patch (RFC 7396) that turns before into after. */
 const replacing = (before: unknown, after: unknown): unknown =>
   isObject(before) && isObject(after)
@@ -225,59 +217,50 @@ const replacing = (before: unknown, after: unknown): unknown =>
 /** ClientClaims edits a client's rules, and the values that they can read. */
 export const ClientClaims = ({ now }: { now: Client }) => {
   const t = useText()
-  const form = useForm({
+  const form = useEdit(now, (now) => ({
     claim_rules: rulesToRows(now.claim_rules),
     roles: now.roles ?? [],
     groups: now.groups ?? [],
     attributes: now.attributes ? JSON.stringify(now.attributes, null, 2) : '',
     access_token_profile: (now.access_token_profile ?? '') as string,
     extra_audiences: now.extra_audiences ?? [],
-  })
-  const v = form.values
+    approved: now.approved,
+  }))
   const save = useAct(async () => {
     const body = form.patch((v) => ({
       ...v,
-      claim_rules: rulesOf(t, v.claim_rules),
-      attributes: replacing(now.attributes, parsed(t, 'attributes', v.attributes.trim() || '{}')),
+      claim_rules: rulesOf(v.claim_rules),
+      attributes: replacing(now.attributes, jsonOf('attributes', v.attributes.trim() || '{}')),
       access_token_profile: v.access_token_profile || null,
     }))
     // Approving has its own switch, so saving must leave it as it is.
     return call('patch', '/admin/v1/clients/{id}', {
       path: { id: now.client_id },
-      match: `"${now.generation}"`,
-      body: { ...body, approved: now.approved },
+      seen: form.seen,
+      body: { ...body, approved: form.base.approved },
     })
   }, ['clients'])
   return (
     <Section title={t('rules.title')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <RulesInput {...form.pick('claim_rules')} />
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <ListPicker of="roles" label={t('rules.roles')} {...form.pick('roles')} />
-            <ListPicker of="groups" label={t('rules.groups')} {...form.pick('groups')} />
-            <NativeSelect
-              label={t('rules.profile')}
-              data={[
-                { value: '', label: t('common.default') },
-                { value: 'keycloak', label: 'Keycloak' },
-                { value: 'wso2', label: 'WSO2' },
-              ]}
-              value={v.access_token_profile}
-              onChange={(e) => form.set('access_token_profile', e.currentTarget.value)}
-              error={form.errorOf('access_token_profile')}
-            />
-            <TagsInput label={t('rules.audiences')} data={now.resources} {...form.pick('extra_audiences')} />
-          </SimpleGrid>
-          <Textarea label={t('rules.attributes')} placeholder='{"office": "Berlin"}' {...code} {...form.text('attributes')} />
-          <Submit error={form.rest} busy={save.isPending} label={t('rules.apply')} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <RulesInput {...form.pick('claim_rules')} />
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <ListPicker of="roles" label={t('rules.roles')} {...form.pick('roles')} />
+          <ListPicker of="groups" label={t('rules.groups')} {...form.pick('groups')} />
+          <NativeSelect
+            label={t('rules.profile')}
+            data={[
+              { value: '', label: t('common.default') },
+              { value: 'keycloak', label: 'Keycloak' },
+              { value: 'wso2', label: 'WSO2' },
+            ]}
+            {...form.text('access_token_profile')}
+          />
+          <TagsInput label={t('rules.audiences')} data={now.resources} {...form.pick('extra_audiences')} />
+        </SimpleGrid>
+        <Textarea label={t('rules.attributes')} placeholder='{"office": "Berlin"}' {...code} {...form.text('attributes')} />
+        <Submit label={t('rules.apply')} />
+      </Form>
     </Section>
   )
 }
@@ -293,28 +276,21 @@ export const TokenPreview = ({ id }: { id: string }) => {
   )
   return (
     <Section title={t('rules.preview')} intro={t('rules.preview_help')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          preview.mutate(undefined)
-        }}
-      >
-        <Stack>
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <Picker of="users" label={t('rules.user')} placeholder={t('rules.no_user')} {...form.pick('user')} />
-            <Picker of="scopes" several label={t('rules.scope')} placeholder={t('common.default')} {...form.pick('scope')} />
-          </SimpleGrid>
-          <Submit error={preview.error} busy={preview.isPending} label={t('rules.show')} />
-          <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            {targets.map(
-              (target) =>
-                preview.data?.[target] && (
-                  <Copyable key={target} label={t(`rules.${target}`)} value={JSON.stringify(preview.data[target], null, 2)} />
-                ),
-            )}
-          </SimpleGrid>
-        </Stack>
-      </form>
+      <Form reads of={form} act={preview}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <Picker of="users" label={t('rules.user')} placeholder={t('rules.no_user')} {...form.pick('user')} />
+          <Picker of="scopes" several label={t('rules.scope')} placeholder={t('common.default')} {...form.pick('scope')} />
+        </SimpleGrid>
+        <Submit label={t('rules.show')} />
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          {targets.map(
+            (target) =>
+              preview.data?.[target] && (
+                <Copyable key={target} label={t(`rules.${target}`)} value={JSON.stringify(preview.data[target], null, 2)} />
+              ),
+          )}
+        </SimpleGrid>
+      </Form>
     </Section>
   )
 }

@@ -5,8 +5,9 @@ import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
+import { Failure } from './failure'
 import { partsOf } from './jwt'
-import { Copyable, Failure } from './parts'
+import { Copyable } from './parts'
 
 type Rules = Omit<components['schemas']['ClaimsPreviewRequest'], 'claims'>
 

@@ -2,12 +2,18 @@ import { Button, Group, NativeSelect, PasswordInput, Stack, Text, TextInput } fr
 import { useState } from 'react'
 import { call } from '../api/client'
 import { duration, moment, useText } from '../text/text'
-import { useForm } from './form'
-import { Dialog, Failure, Once, Section, Submit, useAct } from './parts'
+import { useAct } from './act'
+import { Dialog, Once } from './dialog'
+import { Failure } from './failure'
+import { useEdit, useForm } from './form'
+import { Section } from './parts'
+import { askToEndSecret } from './question'
+import { Form, Submit } from './submit'
 import { localTime, secondsOf } from './time'
 
 type Client = {
   client_id: string
+  generation: number
   shared_by?: string
   client_secret_expires_at?: number
   previous_secret_valid?: boolean
@@ -22,7 +28,8 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
   const [dialog, setDialog] = useState<'rotate' | 'expiry'>()
   const [generated, setGenerated] = useState<string>()
   const revoke = useAct(
-    () => call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, body: { previous_secret_keep: 0 } }),
+    () =>
+      call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, match: `"${c.generation}"`, body: { previous_secret_keep: 0 } }),
     lists,
   )
   const close = () => setDialog(undefined)
@@ -48,7 +55,7 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
               {t('secret.set_expiry')}
             </Button>
             {c.previous_secret_valid && (
-              <Button variant="default" loading={revoke.isPending} onClick={() => revoke.mutate()}>
+              <Button variant="default" {...revoke.button()}>
                 {t('secret.end_previous')}
               </Button>
             )}
@@ -88,8 +95,10 @@ const Rotate = ({ client, done }: { client: Client; done: (generated?: string) =
     client_secret_expires_at: secondsOf(v.client_secret_expires_at) || undefined,
     keep: Number(v.keep),
   }
+  const path = { id: client.client_id }
+  const before = async () => (await call('get', '/admin/v1/clients/{id}', { path })).previous_secret_valid && askToEndSecret(t)
   const rotate = useAct(
-    () => call('post', '/admin/v1/clients/{id}/secret', { path: { id: client.client_id }, body }),
+    () => call('post', '/admin/v1/clients/{id}/secret', { path, body, before }),
     lists,
     (c) => done(c.client_secret),
   )
@@ -98,55 +107,43 @@ const Rotate = ({ client, done }: { client: Client; done: (generated?: string) =
     { value: '0', label: t('secret.keep_none') },
   ]
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        rotate.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <PasswordInput
-          label={t('secret.chosen')}
-          description={t('secret.chosen_help')}
-          autoComplete="new-password"
-          data-autofocus
-          {...form.text('client_secret')}
-        />
-        <TextInput
-          label={t('secret.expiry')}
-          description={t('secret.expiry_help')}
-          type="datetime-local"
-          {...form.text('client_secret_expires_at')}
-        />
-        <NativeSelect label={t('secret.keep')} data={overlaps} value={v.keep} onChange={(e) => form.set('keep', e.currentTarget.value)} />
-        <Submit error={form.rest} busy={rotate.isPending} />
-      </Stack>
-    </form>
+    <Form of={form} act={rotate}>
+      <PasswordInput
+        label={t('secret.chosen')}
+        description={t('secret.chosen_help')}
+        autoComplete="new-password"
+        data-autofocus
+        {...form.text('client_secret')}
+      />
+      <TextInput
+        label={t('secret.expiry')}
+        description={t('secret.expiry_help')}
+        type="datetime-local"
+        {...form.text('client_secret_expires_at')}
+      />
+      <NativeSelect label={t('secret.keep')} data={overlaps} {...form.text('keep')} />
+      <Submit />
+    </Form>
   )
 }
 
 const Expiry = ({ client, done }: { client: Client; done: () => void }) => {
   const t = useText()
-  const form = useForm({ client_secret_expires_at: client.client_secret_expires_at ? localTime(client.client_secret_expires_at) : '' })
+  const form = useEdit(client, (client) => ({
+    client_secret_expires_at: client.client_secret_expires_at ? localTime(client.client_secret_expires_at) : '',
+  }))
   const body = { client_secret_expires_at: secondsOf(form.values.client_secret_expires_at) }
-  const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id: client.client_id }, body }), lists, done)
+  const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id: client.client_id }, body, seen: form.seen }), lists, done)
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        save.mutate(undefined, { onError: form.setProblem })
-      }}
-    >
-      <Stack>
-        <TextInput
-          label={t('secret.expiry')}
-          description={t('secret.expiry_help')}
-          type="datetime-local"
-          data-autofocus
-          {...form.text('client_secret_expires_at')}
-        />
-        <Submit error={form.rest} busy={save.isPending} />
-      </Stack>
-    </form>
+    <Form of={form} act={save}>
+      <TextInput
+        label={t('secret.expiry')}
+        description={t('secret.expiry_help')}
+        type="datetime-local"
+        data-autofocus
+        {...form.text('client_secret_expires_at')}
+      />
+      <Submit />
+    </Form>
   )
 }

@@ -1,22 +1,27 @@
-import { Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { Button, Group, NativeSelect, Text, TextInput } from '@mantine/core'
 import { useId, useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
+import { useAct } from './act'
 import { SubscriptionUsage } from './calls'
-import { useForm } from './form'
+import { Danger, Dialog } from './dialog'
+import { Failure } from './failure'
+import { useEdit, useForm } from './form'
+import { fewRows, Listing, Rows, type Asked, type Column } from './listing'
 import { builtIn } from './mapping'
-import { Danger, Dialog, Failure, fewRows, Listing, Rows, Section, Submit, useAct, type Asked, type Column } from './parts'
+import { Section } from './parts'
 import { Picker } from './picker'
 import { PlanSelect } from './plans'
-import { useQuestion } from './question'
+import { ask } from './question'
 import { Receipt } from './receipt'
 import { Ref } from './record'
 import { finder, managerName } from './references'
 import { block, nameOf, Requester, Review, shorten, useAPIOf, withReceipt, type Report } from './review'
 import { ChooseScopes, scopesOfAPI } from './scope-choice'
 import { useOwns, useRights } from './session'
+import { Form, Submit } from './submit'
 import { isWaiting, subscriptionLists, useStateColumns, type Subscription } from './subscriptions'
 import { useWaiting } from './waiting'
 
@@ -135,25 +140,18 @@ const ChoosePlan = ({
   onClose: () => void
 }) => {
   const t = useText()
-  const form = useForm({ plan: api.plans?.find((name) => name === s.plan) ?? '' })
+  const form = useEdit(s, (s) => ({ plan: api.plans?.find((name) => name === s.plan) ?? '' }))
   const choose = useAct(
-    () => call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: form.values }),
+    () => call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: form.values, seen: form.seen }),
     subscriptionLists,
     onClose,
   )
   return (
     <Dialog opened title={title} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          choose.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <PlanSelect api={api} description={t('plans.choose_help')} data-autofocus {...form.text('plan')} />
-          <Submit error={form.rest} busy={choose.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={choose}>
+        <PlanSelect api={api} description={t('plans.choose_help')} data-autofocus {...form.text('plan')} />
+        <Submit />
+      </Form>
     </Dialog>
   )
 }
@@ -176,7 +174,7 @@ const Usage = ({ of: s, title, onClose }: { of: Subscription; title: string; onC
           <Text size="sm" c="dimmed" flex="1 1 16rem">
             {t('plans.reset_help')}
           </Text>
-          <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate(undefined)}>
+          <Button variant="default" {...reset.button()}>
             {t('plans.reset')}
           </Button>
         </Group>
@@ -190,7 +188,6 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const t = useText()
   const path = { id: s.id }
   const title = `${nameOf(s)} · ${s.api}`
-  const question = useQuestion()
   const menu = useId()
   const mayNarrow = s.state === 'active' && s.key_type === 'PRODUCTION'
   const api = useAPIOf(s).data
@@ -208,11 +205,11 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     </Button>
   )
   const unblock = async () => {
-    await question.ask({ title, body: <Text>{t(`subs.unblock_${s.key_type ?? 'none'}`)}</Text>, label: t('subs.unblock') })
+    await ask({ title, body: <Text>{t(`subs.unblock_${s.key_type ?? 'none'}`)}</Text>, label: t('subs.unblock') })
     return call('post', '/admin/v1/subscriptions/{id}/unblock', { path, match })
   }
   const narrow = async () => report((await patch({ key_type: 'SANDBOX' }, withReceipt)) as Revocation)
-  const setScopes = async (body: Decision) => report((await patch(body, withReceipt)) as Revocation)
+
   const [shown, setShown] = useState<'plan' | 'usage'>()
   const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query, match }))
   // `body` is the decision to preview. Without it, that is the deletion.
@@ -263,10 +260,9 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
         {s.state === 'active' && danger(t('common.delete'), t('subs.delete_help'), () => remove(withReceipt))}
       </div>
       <Failure error={decide.error} />
-      {question.dialog}
       {shown === 'plan' && api && <ChoosePlan of={s} api={api} title={title} onClose={() => setShown(undefined)} />}
       {shown === 'usage' && <Usage of={s} title={title} onClose={() => setShown(undefined)} />}
-      {choosing && api && <ChooseScopes of={s} api={api} title={title} decide={setScopes} onClose={() => setChoosing(false)} />}
+      {choosing && api && <ChooseScopes of={s} api={api} title={title} report={report} onClose={() => setChoosing(false)} />}
     </>
   )
 }
@@ -311,46 +307,39 @@ const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: 
   ]
   return (
     <Dialog opened title={t('subs.new')} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          create.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          {!api && <Picker of="apis" find={findOwn} label={t('api_keys.api')} required data-autofocus {...form.pick('api')} />}
-          <NativeSelect
-            label={t('subs.subscriber')}
-            data={[
-              { value: 'application', label: t('subs.application') },
-              { value: 'client', label: t('subs.lone_client') },
-            ]}
-            {...form.text('kind')}
+      <Form of={form} act={create}>
+        {!api && <Picker of="apis" find={findOwn} label={t('api_keys.api')} required data-autofocus {...form.pick('api')} />}
+        <NativeSelect
+          label={t('subs.subscriber')}
+          data={[
+            { value: 'application', label: t('subs.application') },
+            { value: 'client', label: t('subs.lone_client') },
+          ]}
+          {...form.text('kind')}
+        />
+        {v.kind === 'application' ? (
+          <Picker
+            key="application"
+            of="applications"
+            label={t('subs.application')}
+            description={t('subs.application_help')}
+            required
+            data-autofocus
+            {...form.pick('application')}
           />
-          {v.kind === 'application' ? (
-            <Picker
-              key="application"
-              of="applications"
-              label={t('subs.application')}
-              description={t('subs.application_help')}
-              required
-              data-autofocus
-              {...form.pick('application')}
-            />
-          ) : (
-            <>
-              <Picker of="managers" label={t('explain.key_manager')} placeholder={t('managers.built_in')} {...form.pick('key_manager')} />
-              {isOurs ? (
-                <Picker of="clients" label={t('clients.id')} required {...form.pick('client_id')} />
-              ) : (
-                <TextInput label={t('clients.id')} required spellCheck={false} {...form.text('client_id')} />
-              )}
-            </>
-          )}
-          <NativeSelect label={t('subs.keys')} data={gives} {...form.text('gives')} />
-          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
+        ) : (
+          <>
+            <Picker of="managers" label={t('explain.key_manager')} placeholder={t('managers.built_in')} {...form.pick('key_manager')} />
+            {isOurs ? (
+              <Picker of="clients" label={t('clients.id')} required {...form.pick('client_id')} />
+            ) : (
+              <TextInput label={t('clients.id')} required spellCheck={false} {...form.text('client_id')} />
+            )}
+          </>
+        )}
+        <NativeSelect label={t('subs.keys')} data={gives} {...form.text('gives')} />
+        <Submit label={t('common.create')} />
+      </Form>
     </Dialog>
   )
 }

@@ -1,12 +1,15 @@
-import { Alert, Anchor, Badge, Button, Group, Stack, Text, TextInput } from '@mantine/core'
+import { Alert, Anchor, Badge, Button, Group, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link } from 'wouter'
 import { call } from '../api/client'
 import { moment, useText } from '../text/text'
+import { useAct } from './act'
 import { entryPage, useEntry } from './catalogue'
-import { useForm } from './form'
+import { Dialog } from './dialog'
+import { Failure } from './failure'
+import { useEdit } from './form'
 import { idOf } from './mapping'
-import { Dialog, Failure, Submit, useAct } from './parts'
+import { Form, Submit } from './submit'
 import { localTime, secondsOf } from './time'
 
 type Retiring = { deprecated?: boolean; sunset_at?: number }
@@ -68,42 +71,34 @@ export const Deprecate = ({ of }: { of: Retiring & { name: string } }) => {
 
 const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onClose: () => void }) => {
   const t = useText()
-  const stored = of.sunset_at ? localTime(of.sunset_at) : ''
-  const form = useForm({ sunset_at: stored })
-  const patch = (body: Record<string, unknown>) => call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(of.name) }, body })
-
-  const sunset = form.values.sunset_at === stored ? undefined : secondsOf(form.values.sunset_at) || null // the input has no seconds
+  const form = useEdit(of, (of) => ({ deprecated: Boolean(of.deprecated), sunset_at: of.sunset_at ? localTime(of.sunset_at) : '' }))
+  const patch = (body: Record<string, unknown>) =>
+    call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(of.name) }, body, seen: form.seen })
+  const sunset = form.values.sunset_at === form.base.sunset_at ? undefined : secondsOf(form.values.sunset_at) || null // the input has no seconds
   const save = useAct(() => patch({ deprecated: true, sunset_at: sunset }), ['apis'], onClose)
   const undo = useAct(() => patch({ deprecated: false, sunset_at: null }), ['apis'], onClose)
   return (
     <Dialog opened title={of.name} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Text size="sm">{t('sunset.help')}</Text>
-          <TextInput
-            label={t('sunset.time')}
-            description={t('sunset.time_help')}
-            type="datetime-local"
-            max="9999-12-30T23:59"
-            data-autofocus
-            {...form.text('sunset_at')}
-          />
-          <Submit error={form.rest} busy={save.isPending} label={of.deprecated ? undefined : t('sunset.deprecate')} />
-          <Failure error={undo.error} />
-          {of.deprecated && (
-            <Group>
-              <Button variant="default" loading={undo.isPending} onClick={() => undo.mutate(undefined)}>
-                {t('sunset.undo')}
-              </Button>
-            </Group>
-          )}
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <Text size="sm">{t('sunset.help')}</Text>
+        <TextInput
+          label={t('sunset.time')}
+          description={t('sunset.time_help')}
+          type="datetime-local"
+          max="9999-12-30T23:59"
+          data-autofocus
+          {...form.text('sunset_at')}
+        />
+        <Submit label={of.deprecated ? undefined : t('sunset.deprecate')} />
+        <Failure error={undo.error} />
+        {of.deprecated && (
+          <Group>
+            <Button variant="default" {...undo.button()}>
+              {t('sunset.undo')}
+            </Button>
+          </Group>
+        )}
+      </Form>
     </Dialog>
   )
 }

@@ -3,31 +3,28 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useId, useState, type ChangeEvent } from 'react'
 import { Problem } from '../api/client'
 import type { components } from '../api/schema'
-import { useText } from '../text/text'
+import { useExplain } from './failure'
+import { changed, isSame, merge } from './merge'
 
 type Event = ChangeEvent<HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>
 
 /** Preview is the server's validation result for the current form values. */
 type Preview = components['schemas']['RegistrationPreview']
 
-// Screen readers announce validation messages that appear while the user types.
-const told = { 'aria-live': 'polite' } as const
+type Look<T> = (values: T, signal: AbortSignal) => Promise<Preview>
+
+// Screen readers announce validation messages that appear while the user types. Conflicts finds a field's label by its name.
+const wrap = (name: PropertyKey) => ({ 'aria-live': 'polite', 'data-field': String(name) }) as const
 
 const member = (field: string) => field.split(/[.[]/)[0]
-
-const difference = <B extends object>(before: B, after: B) =>
-  Object.fromEntries(
-    (Object.keys({ ...before, ...after }) as (keyof B)[])
-      .filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name]))
-      .map((name) => [name, after[name] ?? null]),
-  ) as Partial<B>
 
 /**
  * useForm holds the values of a form. An error that names a visible field is shown at that field. Other errors are
  * returned in `rest`. If `look` is given, the server validates the values as the user types.
  */
-export const useForm = <T extends object>(initial: T, look?: (values: T, signal: AbortSignal) => Promise<Preview>) => {
-  const [first] = useState(initial)
+export const useForm = <T extends object>(initial: T, look?: Look<T>) => {
+  const explain = useExplain()
+  const [base, setBase] = useState(initial) // the values before the user's input
   const [values, setValues] = useState(initial)
   const [problem, setProblem] = useState<unknown>()
   const [typed] = useDebouncedValue(JSON.stringify(values), 400)
@@ -45,18 +42,27 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
   }
   /** errorAt returns the error at an exact path, such as redirect_uris[1]. errorOf also includes a field's nested paths. */
   const errorAt = (place: string) =>
-    problem instanceof Problem && problem.field === place ? problem.detail : found.data?.problems.find((p) => p.field === place)?.detail
+    problem instanceof Problem && problem.field === place ? explain(problem) : found.data?.problems.find((p) => p.field === place)?.detail
   const errorOf = (name: keyof T) =>
-    problem instanceof Problem && member(problem.field) === name ? problem.detail : errorAt(name as string)
+    problem instanceof Problem && member(problem.field) === name ? explain(problem) : errorAt(name as string)
   /** warningsAt returns the warnings for a value that is accepted but risky. */
   const warningsAt = (place: string) => (found.data?.warnings ?? []).filter((w) => w.field === place).map((w) => w.detail)
   return {
     values,
     set,
     setValues,
+    problem,
     setProblem,
-    /** patch returns a merge patch (RFC 7396) with only those members of the body that the user has changed */
-    patch: <B extends object>(bodyOf: (values: T) => B) => difference(bodyOf(first), bodyOf(values)),
+    base,
+    setBase,
+    isEdited: !isSame(base, values),
+    /** saved takes note that the present values are stored */
+    saved: () => setBase(values),
+    reset: () => {
+      setValues(initial)
+      setBase(initial)
+      setProblem(undefined)
+    },
     errorOf,
     errorAt,
     warningsAt,
@@ -68,54 +74,77 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
       value: (values[name] ?? '') as string,
       onChange: (e: Event) => set(name, e.currentTarget.value as T[keyof T]),
       error: errorOf(name),
-      wrapperProps: told,
+      wrapperProps: wrap(name),
     }),
     /** flag binds a check box or a switch */
     flag: (name: keyof T) => ({
       checked: Boolean(values[name]),
       onChange: (e: ChangeEvent<HTMLInputElement>) => set(name, e.currentTarget.checked as T[keyof T]),
       error: errorOf(name),
+      wrapperProps: { 'data-field': String(name) },
     }),
     /** pick binds an input whose onChange passes a value instead of an event */
     pick: (name: keyof T) => ({
       value: values[name] as never,
       onChange: (value: unknown) => set(name, value as T[keyof T]),
       error: errorOf(name),
-      wrapperProps: told,
+      wrapperProps: wrap(name),
     }),
+  }
+}
+
+/** Conflict stops a save, because the record is no longer what its author has seen. */
+export class Conflict extends Problem {
+  constructor(readonly changes: { name: string; before: unknown; after: unknown }[]) {
+    super(412, 'conflict', '')
+  }
+}
+
+/**
+ * useEdit is useForm for a stored record. The form follows `now`, but for the fields that the user has edited. Pass `edit` or
+ * `seen` to `call`: a colleague's change then stops the save once, is shown, and is merged into the input.
+ */
+export const useEdit = <R, T extends object>(now: R, valuesOf: (record: R) => T, look?: Look<T>) => {
+  const stored = valuesOf(now)
+  const form = useForm(stored, look)
+  const { base, values } = form
+  const rebase = (theirs: T) => {
+    form.setValues((mine) => merge(base, mine, theirs))
+    form.setBase(theirs)
+  }
+
+  const [saves, setSaves] = useState(0)
+  const version = JSON.stringify([stored, saves]) // a save also clears typed secrets, which change nothing that the server shows
+  const [followed, follow] = useState(version)
+  if (version !== followed) {
+    follow(version)
+    if (changed(base, stored).every((n) => isSame(values[n], base[n]) || isSame(values[n], stored[n]))) rebase(stored)
+  }
+
+  const seen = (record: R) => {
+    const theirs = valuesOf(record)
+    const unseen = changed(base, theirs).filter((n) => !isSame(values[n], theirs[n]))
+    if (!unseen.length) return
+    rebase(theirs)
+    throw new Conflict(unseen.map((n) => ({ name: String(n), before: base[n], after: theirs[n] })))
+  }
+  /** patch returns a merge patch (RFC 7396) with only those members of the body that the user has changed */
+  const patch = <B extends object>(bodyOf: (values: T) => B) => {
+    const after = bodyOf(values)
+    return Object.fromEntries(changed(bodyOf(base), after).map((name) => [name, after[name] ?? null])) as Partial<B>
+  }
+  return {
+    ...form,
+    seen,
+    patch,
+    edit: <B extends object>(bodyOf: (values: T) => B) => ({ body: patch(bodyOf), seen }),
+    saves,
+    saved: () => {
+      form.saved()
+      setSaves(saves + 1)
+    },
   }
 }
 
 /** methods lists the HTTP methods that forms offer. */
 export const methods = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS']
-
-/** lines splits a text at line breaks. words splits a text at spaces. */
-export const lines = (text: string) =>
-  text
-    .split('\n')
-    .map((s) => s.trim())
-    .filter(Boolean)
-export const words = (text: string) => text.split(/\s+/).filter(Boolean)
-
-/** numberOf parses a number. Invalid input is returned unchanged, so that the server reports the error. */
-export const numberOf = (text: string) => (Number.isNaN(Number(text)) ? text : Number(text)) as number
-
-/**
- * sure returns the confirmation parameters for retrying a rejected request. The server requires them when users remove
- * their own access, or remove something that is in use.
- */
-export const sure = (error: unknown, forced = false): { confirm_lockout?: true; force?: true } => {
-  const code = error instanceof Problem ? error.code : ''
-  return code === 'locks_you_out' ? { confirm_lockout: true } : forced && code === 'in_use' ? { force: true } : {}
-}
-
-/** useExplain returns a function that converts an error to a message for the user. */
-export const useExplain = () => {
-  const t = useText()
-  return (error: unknown) => {
-    if (!(error instanceof Problem)) return String(error)
-    if (error.status === 0) return t('common.unreachable')
-    if (error.status === 412 || error.code === 'conflict') return `${error.detail} ${t('common.changed')}`
-    return error.detail
-  }
-}

@@ -1,14 +1,22 @@
-import { lines } from './form'
+import { lines, Unparsed } from './parse'
 
 export type Pair = { remote: string; local: string }
 
+const pair = /^(.+)=([^=]+)$/
+
 /** pairsToText formats a mapping as one "remote = local" pair per line. */
 export const pairsToText = (pairs?: Pair[]) => (pairs ?? []).map((p) => `${p.remote} = ${p.local}`).join('\n')
-export const pairsOf = (text: string): Pair[] =>
+export const pairsOf = (text: string, field = 'claim_mapping'): Pair[] =>
   lines(text).map((line) => {
-    const cut = line.lastIndexOf('=')
-    return { remote: line.slice(0, cut).trim(), local: line.slice(cut + 1).trim() }
+    const [, remote, local] = pair.exec(line) ?? []
+    if (!remote) throw new Unparsed(field, 'parse.pair', line)
+    return { remote: remote.trim(), local: local.trim() }
   })
+/** onlyPairs leaves out the lines that are still being typed. */
+export const onlyPairs = (text: string) =>
+  lines(text)
+    .filter((line) => pair.test(line))
+    .join('\n')
 
 type Bound = Record<string, unknown>
 
@@ -19,11 +27,12 @@ export const boundToText = (bound?: Bound) =>
     .join('\n')
 
 /** boundOf parses claim conditions. Claims that appear only in `before` become null, which deletes them (RFC 7396). */
-export const boundOf = (text: string, before?: Bound) => {
+export const boundOf = (text: string, before?: Bound, field = 'bound_claims') => {
   const bound: Record<string, string[] | null> = Object.fromEntries(Object.keys(before ?? {}).map((name) => [name, null]))
   for (const line of lines(text)) {
     const cut = line.indexOf('=')
-    const name = line.slice(0, Math.max(cut, 0)).trim()
+    if (cut < 1) throw new Unparsed(field, 'parse.pair', line)
+    const name = line.slice(0, cut).trim()
     bound[name] = [...(bound[name] ?? []), line.slice(cut + 1).trim()]
   }
   return bound
@@ -63,7 +72,7 @@ export const clientRulesOf = (text: string) => {
     if (line) rules[rules.length - 1].conditions.push(condition)
     previous = line ? client : undefined
   }
-  return rules.map(({ client_id, conditions }) => ({ client_id, bound_claims: boundOf(conditions.join('\n')) }))
+  return rules.map(({ client_id, conditions }) => ({ client_id, bound_claims: boundOf(conditions.join('\n'), {}, 'client_mapping') }))
 }
 
 /** builtIn is the name and the type of the built-in key manager in the API. */

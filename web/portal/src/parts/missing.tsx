@@ -4,7 +4,8 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useRef } from 'react'
 import { call } from '../api/client'
 import { useText } from '../text/text'
-import { Failure, useAct } from './parts'
+import { useAct } from './act'
+import { Failure } from './failure'
 import { useRights } from './session'
 
 type Kind = 'roles' | 'scopes'
@@ -98,12 +99,7 @@ export const MissingNames = ({ of, names, replace, onlyTypos, api }: Props) => {
                   </Button>
                 )}
                 {mayCreate && (
-                  <Button
-                    size="compact-sm"
-                    variant="default"
-                    loading={create.isPending && create.variables === name}
-                    onClick={() => create.mutate(name)}
-                  >
+                  <Button size="compact-sm" variant="default" {...create.button(name)}>
                     {t(`missing.${of}.create`, { name })}
                   </Button>
                 )}

@@ -1,7 +1,6 @@
 import { Button, Group, Paper, Text } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
-import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import { useText } from '../text/text'
 import { useRights } from './session'
 
@@ -23,11 +22,7 @@ export const NextStep = ({ text, label, to }: { text: string; label: string; to:
 export const useGatewayStep = () => {
   const t = useText()
   const { cluster } = useRights()
-  const gateways = useQuery({
-    queryKey: ['gateways', 'live'],
-    enabled: cluster,
-    queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { signal }),
-  })
+  const gateways = useGet(['gateways', 'live'], '/admin/v1/gateways', {}, { enabled: cluster })
   return gateways.data?.items.some((g) => g.live) === false ? { label: t('overview.step.gateway'), to: '/gateways?new' } : undefined
 }
 

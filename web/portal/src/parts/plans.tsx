@@ -4,8 +4,10 @@ import { Link } from 'wouter'
 import { call, collect } from '../api/client'
 import type { components } from '../api/schema'
 import { count, useText, type Text as Texts } from '../text/text'
+import { Failure } from './failure'
 import type { useForm } from './form'
-import { Failure, Rows, Section } from './parts'
+import { Rows } from './listing'
+import { Section } from './parts'
 import { useRights } from './session'
 
 type Schemas = components['schemas']

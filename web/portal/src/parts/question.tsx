@@ -1,40 +1,42 @@
 import { Button, Group } from '@mantine/core'
-import { useState, type ReactNode } from 'react'
-import { useText } from '../text/text'
-import { Dialog } from './parts'
+import { useEffect, useState, type ReactNode } from 'react'
+import { useText, type Text as Texts } from '../text/text'
+import { Dialog } from './dialog'
 
 type Question = { title: string; body: ReactNode; label: string }
+type Open = Question & { answer: (agrees: boolean) => void }
 
-/**
- * useQuestion lets an action pause until the user agrees. The page must render `dialog`. If the user cancels, `ask` rejects with
- * null, which ends the action and shows no error.
- */
-export const useQuestion = () => {
+let show: (open?: Open) => void
+
+/** ask pauses an action until the user agrees. If she cancels, it rejects with null, which ends the action and shows no error. */
+export const ask = async (question: Question) => {
+  const agrees = await new Promise<boolean>((answer) => show({ ...question, answer }))
+  show()
+  if (!agrees) throw null
+}
+
+/** askToEndSecret asks before a rotation ends the secret that the last one has promised to keep. */
+export const askToEndSecret = (t: Texts) =>
+  ask({ title: t('secret.end_previous'), body: t('secret.ends_previous'), label: t('secret.end_previous') })
+
+/** Questions shows what `ask` is given. The shell renders it once. */
+export const Questions = () => {
   const t = useText()
-  const [open, setOpen] = useState<Question & { answer: (agrees: boolean) => void }>()
-  const ask = (question: Question) =>
-    new Promise<void>((resolve, reject) =>
-      setOpen({
-        ...question,
-        answer: (agrees) => {
-          setOpen(undefined)
-          if (agrees) resolve()
-          else reject(null)
-        },
-      }),
+  const [open, setOpen] = useState<Open>()
+  useEffect(() => void (show = setOpen), [])
+  return (
+    open && (
+      <Dialog key={open.title} opened title={open.title} onClose={() => open.answer(false)}>
+        {open.body}
+        <Group justify="flex-end">
+          <Button variant="default" data-autofocus onClick={() => open.answer(false)}>
+            {t('common.cancel')}
+          </Button>
+          <Button color="red" onClick={() => open.answer(true)}>
+            {open.label}
+          </Button>
+        </Group>
+      </Dialog>
     )
-  const dialog = open && (
-    <Dialog opened title={open.title} onClose={() => open.answer(false)}>
-      {open.body}
-      <Group justify="flex-end">
-        <Button variant="default" data-autofocus onClick={() => open.answer(false)}>
-          {t('common.cancel')}
-        </Button>
-        <Button color="red" onClick={() => open.answer(true)}>
-          {open.label}
-        </Button>
-      </Group>
-    </Dialog>
   )
-  return { ask, dialog }
 }

@@ -1,19 +1,13 @@
 import { Alert, Anchor } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
-import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { useRights } from './session'
 
 /** useStatus keeps reading the cluster's status, if the user may. */
 export const useStatus = () =>
-  useQuery({
-    queryKey: ['cluster', 'status'],
-    enabled: useRights().cluster,
-    refetchInterval: 5000,
-    queryFn: ({ signal }) => call('get', '/admin/v1/cluster/status', { signal }),
-  })
+  useGet(['cluster', 'status'], '/admin/v1/cluster/status', {}, { enabled: useRights().cluster, refetchInterval: 5000 })
 
 /** QuorumWarning warns if the cluster has lost its leader, or cannot lose another voter. `link` adds the way to the cluster page. */
 export const QuorumWarning = ({ status, link }: { status?: components['schemas']['Status']; link?: boolean }) => {

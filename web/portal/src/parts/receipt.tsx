@@ -1,7 +1,8 @@
 import { Alert, Stack, Text } from '@mantine/core'
 import type { components } from '../api/schema'
 import { duration, span, useText } from '../text/text'
-import { Rows, Section, State } from './parts'
+import { Rows } from './listing'
+import { Section, State } from './parts'
 import { Warnings } from './warnings'
 
 type Revocation = components['schemas']['Revocation']

@@ -2,9 +2,13 @@ import { Anchor, Button, Stack, Text } from '@mantine/core'
 import type { UseQueryResult } from '@tanstack/react-query'
 import { Activity, Fragment, useState, type ComponentProps, type ReactNode } from 'react'
 import { Link, useLocation, useSearch } from 'wouter'
+import { Problem } from '../api/client'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
-import { Danger, Failure, Loading, Page, Section, useAct, type Back, type Sure } from './parts'
+import { useAct, type Sure } from './act'
+import { Danger } from './dialog'
+import { Boundary, Failure } from './failure'
+import { Loading, Page, Section, type Back } from './parts'
 import { kinds, managerName, type Of } from './references'
 import { useRights } from './session'
 
@@ -67,7 +71,9 @@ export const RecordPage = ({ notices, facts, children, tabs = [], ...head }: Pro
         .filter((tab) => visited.includes(tab.id))
         .map((tab) => (
           <Activity key={tab.id} mode={tab === current ? 'visible' : 'hidden'}>
-            <Stack>{tab.content}</Stack>
+            <Stack>
+              <Boundary>{tab.content}</Boundary>
+            </Stack>
           </Activity>
         ))}
     </Page>
@@ -89,6 +95,10 @@ export const Facts = ({ of }: { of: Fact[] }) => (
       ))}
   </dl>
 )
+
+/** isLoaded reports whether a record can be shown. One that could not be loaded again stays, and so does the input of its forms. */
+export const isLoaded = <T,>(query: UseQueryResult<T>): query is UseQueryResult<T> & { data: T } =>
+  query.data !== undefined && !(query.error instanceof Problem && [403, 404].includes(query.error.status))
 
 /** Unloaded stands in for a record that is still loading, or cannot be read. */
 export const Unloaded = ({ query, title, back }: { query: UseQueryResult; title: string; back: Back }) =>
@@ -143,9 +153,7 @@ export const Toggle = ({ enabled, title, text, set, changes }: ToggleProps) => {
     return <Danger plain label={t('common.disable')} title={title} text={text} act={(sure) => set(false, sure)} changes={changes} />
   return (
     <>
-      <Button loading={enable.isPending} onClick={() => enable.mutate()}>
-        {t('common.enable')}
-      </Button>
+      <Button {...enable.button()}>{t('common.enable')}</Button>
       <Failure error={enable.error} />
     </>
   )

@@ -1,16 +1,20 @@
-import { Button, Group, NativeSelect, Stack, Text, Textarea } from '@mantine/core'
-import { useQuery, useQueryClient } from '@tanstack/react-query'
+import { Button, Group, NativeSelect, Text, Textarea } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { call } from '../api/client'
+import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
+import { useAct } from './act'
+import { Dialog } from './dialog'
+import { Failure } from './failure'
 import { useForm } from './form'
 import { idOf } from './mapping'
-import { Dialog, Failure, Loading, useAct } from './parts'
+import { Loading } from './parts'
 import { PlanSelect } from './plans'
 import { Facts } from './record'
 import { ScopeFields, scopesBody, scopesOfAPI } from './scope-choice'
+import { Form } from './submit'
 import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
 type Schemas = components['schemas']
@@ -68,21 +72,25 @@ export const Requester = ({ of: s }: { of: Subscription }) => {
   )
 }
 
-/** Review is the button that opens a request. The dialog keeps the version that it was opened with, and a decision counts only for that. */
+/** Review is the button that opens a request. A decision counts only for the version in the dialog, which changes only after a refusal. */
 export const Review = ({ of, report }: { of: Subscription; report: Report }) => {
   const t = useText()
   const [seen, setSeen] = useState<Subscription>()
+  const [outdated, setOutdated] = useState<number>()
+  if (seen && seen.generation === outdated && of.generation > outdated) setSeen(of)
   return (
     <>
       <Button size="xs" onClick={() => setSeen(of)}>
         {t('review.open')}
       </Button>
-      {seen && <ReviewDialog of={seen} report={report} onClose={() => setSeen(undefined)} />}
+      {seen && (
+        <ReviewDialog of={seen} report={report} onClose={() => setSeen(undefined)} onOutdated={() => setOutdated(seen.generation)} />
+      )}
     </>
   )
 }
 
-type Props = { of: Subscription; report: Report; onClose: () => void }
+type Props = { of: Subscription; report: Report; onClose: () => void; onOutdated: () => void }
 
 const ReviewDialog = (props: Props) => {
   const t = useText()
@@ -117,7 +125,7 @@ const ReviewDialog = (props: Props) => {
   )
 }
 
-const Decide = ({ of: s, api, report, onClose }: Props & { api: Schemas['API'] }) => {
+const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Schemas['API'] }) => {
   const t = useText()
   const [step, setStep] = useState<'approve' | 'decline' | 'block'>('approve')
   const asked = {
@@ -153,95 +161,75 @@ const Decide = ({ of: s, api, report, onClose }: Props & { api: Schemas['API'] }
     onClose,
     'notice.done',
   )
-  const queries = useQueryClient()
-  const onError = (error: unknown) => {
-    form.setProblem(error)
-    void queries.invalidateQueries({ queryKey: ['subscriptions'] }) // the request may have changed, and she must be able to open it anew
-  }
+  const onError = (error: unknown) => error instanceof Problem && error.status === 412 && onOutdated()
   const go = (next: typeof step) => {
     form.setProblem(undefined)
     setStep(next)
   }
 
   return (
-    <form
-      onSubmit={(e) => {
-        e.preventDefault()
-        decide.mutate(undefined, { onError })
-      }}
-    >
-      <Stack>
-        {step === 'approve' && (
-          <>
-            {api.sandbox && asked.key_type === 'PRODUCTION' && (
-              <NativeSelect
-                label={t('subs.keys')}
-                data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
-                {...form.text('key_type')}
-              />
-            )}
-            {(api.plans?.length ?? 0) > 1 && <PlanSelect api={api} {...form.text('plan')} />}
-            {hasScopes && (
-              <ScopeFields
-                of={s}
-                api={api}
-                value={v}
-                onChange={(choice) => form.setValues({ ...v, ...choice })}
-                error={form.errorOf('scopes')}
-              />
-            )}
-          </>
-        )}
-        {step === 'decline' && (
-          <>
-            <Text size="sm">
-              {t(
-                s.state === 'requested' ? 'subs.decline_help' : s.production_requested ? 'subs.decline_production' : 'subs.decline_scopes',
-              )}
-            </Text>
-            <Textarea
-              label={t('subs.reason')}
-              description={t('subs.reason_help')}
-              autosize
-              maxRows={8}
-              autoFocus
-              {...form.text('reason')}
+    <Form of={form} act={decide} onError={onError}>
+      {step === 'approve' && (
+        <>
+          {api.sandbox && asked.key_type === 'PRODUCTION' && (
+            <NativeSelect
+              label={t('subs.keys')}
+              data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
+              {...form.text('key_type')}
             />
-          </>
-        )}
-        {step === 'block' && (
-          <Text size="sm" component="div">
-            {t('subs.block_help')}
-            <AccessPreview
-              of={[s.id, 'block']}
-              ask={() => tryCall('patch', '/admin/v1/subscriptions/{id}', { path: request.path, body: { state: 'blocked' } })}
+          )}
+          {(api.plans?.length ?? 0) > 1 && <PlanSelect api={api} {...form.text('plan')} />}
+          {hasScopes && (
+            <ScopeFields
+              of={s}
+              api={api}
+              value={v}
+              onChange={(choice) => form.setValues({ ...v, ...choice })}
+              error={form.errorOf('scopes')}
             />
+          )}
+        </>
+      )}
+      {step === 'decline' && (
+        <>
+          <Text size="sm">
+            {t(s.state === 'requested' ? 'subs.decline_help' : s.production_requested ? 'subs.decline_production' : 'subs.decline_scopes')}
           </Text>
-        )}
-        <Failure error={form.rest} />
-        {step === 'approve' ? (
-          <Group key="approve" gap="xs" justify="flex-end">
-            <Button variant="subtle" color="gray" mr="auto" onClick={() => go('block')}>
-              {t('subs.block')}
-            </Button>
-            <Button variant="default" onClick={() => go('decline')}>
-              {t('subs.decline')}
-            </Button>
-            <Button type="submit" loading={decide.isPending}>
-              {t('subs.approve')}
-            </Button>
-          </Group>
-        ) : (
-          <Group key="refuse" gap="xs" justify="flex-end">
-            <Button variant="default" autoFocus={step === 'block'} onClick={() => go('approve')}>
-              {t('review.back')}
-            </Button>
-            <Button type="submit" color="red" loading={decide.isPending}>
-              {t(`subs.${step}`)}
-            </Button>
-          </Group>
-        )}
-      </Stack>
-    </form>
+          <Textarea label={t('subs.reason')} description={t('subs.reason_help')} autosize maxRows={8} autoFocus {...form.text('reason')} />
+        </>
+      )}
+      {step === 'block' && (
+        <Text size="sm" component="div">
+          {t('subs.block_help')}
+          <AccessPreview
+            of={[s.id, 'block']}
+            ask={() => tryCall('patch', '/admin/v1/subscriptions/{id}', { path: request.path, body: { state: 'blocked' } })}
+          />
+        </Text>
+      )}
+      <Failure error={form.rest} />
+      {step === 'approve' ? (
+        <Group key="approve" gap="xs" justify="flex-end">
+          <Button variant="subtle" color="gray" mr="auto" onClick={() => go('block')}>
+            {t('subs.block')}
+          </Button>
+          <Button variant="default" onClick={() => go('decline')}>
+            {t('subs.decline')}
+          </Button>
+          <Button type="submit" loading={decide.isPending}>
+            {t('subs.approve')}
+          </Button>
+        </Group>
+      ) : (
+        <Group key="refuse" gap="xs" justify="flex-end">
+          <Button variant="default" autoFocus={step === 'block'} onClick={() => go('approve')}>
+            {t('review.back')}
+          </Button>
+          <Button type="submit" color="red" loading={decide.isPending}>
+            {t(`subs.${step}`)}
+          </Button>
+        </Group>
+      )}
+    </Form>
   )
 }

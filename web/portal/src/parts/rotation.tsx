@@ -1,7 +1,9 @@
-import { Button, Checkbox, Stack, Text } from '@mantine/core'
+import { Button, Checkbox, Text } from '@mantine/core'
 import { useState, type ReactNode } from 'react'
 import { useText } from '../text/text'
-import { Dialog, Submit, useAct } from './parts'
+import { useAct } from './act'
+import { Dialog } from './dialog'
+import { Form, Submit } from './submit'
 
 /**
  * Rotation lets the user rotate a key. `leaked` describes what an emergency rotation invalidates, and is set only for
@@ -47,25 +49,18 @@ export const Rotation = ({
         {t('keys.rotate')}
       </Button>
       <Dialog opened={open} title={title} onClose={() => setOpen(false)}>
-        <form
-          onSubmit={(e) => {
-            e.preventDefault()
-            rotate.mutate()
-          }}
-        >
-          <Stack>
-            <Text>{text}</Text>
-            {leaked && (
-              <Checkbox
-                label={t('keys.leaked')}
-                description={leaked}
-                checked={emergency}
-                onChange={(e) => setEmergency(e.currentTarget.checked)}
-              />
-            )}
-            <Submit error={rotate.error} busy={rotate.isPending} label={t('keys.rotate')} />
-          </Stack>
-        </form>
+        <Form act={rotate}>
+          <Text>{text}</Text>
+          {leaked && (
+            <Checkbox
+              label={t('keys.leaked')}
+              description={leaked}
+              checked={emergency}
+              onChange={(e) => setEmergency(e.currentTarget.checked)}
+            />
+          )}
+          <Submit label={t('keys.rotate')} />
+        </Form>
       </Dialog>
     </>
   )

@@ -1,13 +1,17 @@
 import { Button, Checkbox, Group, Radio, Stack, Text, type CheckboxGroupProps } from '@mantine/core'
+import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
+import { useAct } from './act'
 import { isSubscribable } from './catalogue'
-import { useForm } from './form'
-import { Dialog, Submit, useAct } from './parts'
+import { Dialog } from './dialog'
+import { useEdit } from './form'
+import { Form, Submit } from './submit'
 import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
 type API = components['schemas']['API']
 type Decision = components['schemas']['SubscriptionDecision']
+type Revocation = components['schemas']['Revocation']
 type Choice = { name: string; note?: string }
 
 /** ScopeBoxes lets the user tick some of an API's scopes. */
@@ -73,27 +77,25 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
   )
 }
 
-type Props = { of: Subscription; api: API; title: string; decide: (body: Decision) => Promise<unknown>; onClose: () => void }
+type Props = { of: Subscription; api: API; title: string; report: (receipt: Revocation) => void; onClose: () => void }
 
 /** ChooseScopes changes the scopes of an active subscription. */
-export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
+export const ChooseScopes = ({ of: s, api, title, report, onClose }: Props) => {
   const t = useText()
-  const form = useForm({ which: s.all_scopes ? 'all' : 'some', scopes: scopesInTerms(s) })
-  const save = useAct(() => decide(scopesBody(form.values)), subscriptionLists, onClose)
+  const form = useEdit(s, (s) => ({ which: s.all_scopes ? 'all' : 'some', scopes: scopesInTerms(s) }))
+  const request = { path: { id: s.id }, query: { wait: 'gateways' }, body: scopesBody(form.values), seen: form.seen } as const
+  const save = useAct(
+    async () => report((await call('patch', '/admin/v1/subscriptions/{id}', request)) as Revocation),
+    subscriptionLists,
+    onClose,
+  )
   return (
     <Dialog opened title={title} onClose={onClose}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <ScopeFields of={s} api={api} value={form.values} onChange={form.setValues} error={form.errorOf('scopes')} />
-          {api.subscription !== 'open' && <Text size="sm">{t('subs.scopes_at_once')}</Text>}
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <ScopeFields of={s} api={api} value={form.values} onChange={form.setValues} error={form.errorOf('scopes')} />
+        {api.subscription !== 'open' && <Text size="sm">{t('subs.scopes_at_once')}</Text>}
+        <Submit />
+      </Form>
     </Dialog>
   )
 }

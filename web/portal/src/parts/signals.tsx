@@ -1,11 +1,15 @@
-import { Alert, Checkbox, Group, NativeSelect, PasswordInput, SimpleGrid, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { Alert, Checkbox, Group, NativeSelect, PasswordInput, SimpleGrid, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
+import { useAct } from './act'
 import { DurationInput } from './duration'
-import { numberOf, useForm } from './form'
-import { Copyable, Failure, Section, State, Submit, useAct } from './parts'
+import { Failure } from './failure'
+import { useEdit } from './form'
+import { numberOf } from './parse'
+import { Copyable, Section, State } from './parts'
+import { Form, Submit } from './submit'
 
 type Props = {
   /** the name of the record, as in a path */
@@ -28,7 +32,7 @@ export const Signals = ({ id, of, now }: Props) => {
         ? call('get', '/admin/v1/identity-providers/{id}/signals', { path, signal })
         : call('get', '/admin/v1/key-managers/{id}/signals', { path, signal }),
   })
-  const form = useForm({
+  const form = useEdit(now, ({ signals: s = {}, ...now }) => ({
     delivery: s.delivery ?? '',
     client_id: s.client_id ?? '',
     client_secret: '',
@@ -41,7 +45,7 @@ export const Signals = ({ id, of, now }: Props) => {
     recheck_after: String(now.recheck_after || ''),
     max_unconfirmed: String(now.max_unconfirmed || ''),
     recheck_disables: now.recheck_disables ?? false,
-  })
+  }))
   const v = form.values
   const pollsByHand = (of: Pick<typeof v, 'delivery' | 'audience'>) => of.delivery === 'poll' && of.audience !== ''
   const bodyOf = ({ recheck_after, recheck_disables, max_unconfirmed, ...stream }: typeof v) => ({
@@ -55,8 +59,8 @@ export const Signals = ({ id, of, now }: Props) => {
     recheck_disables,
   })
   const save = useAct(async () => {
-    if (isProvider) await call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) })
-    else await call('patch', '/admin/v1/key-managers/{id}', { path, body: form.patch(bodyOf) })
+    if (isProvider) await call('patch', '/admin/v1/identity-providers/{id}', { path, ...form.edit(bodyOf) })
+    else await call('patch', '/admin/v1/key-managers/{id}', { path, ...form.edit(bodyOf) })
   }, [of])
   const secret = (name: 'client_secret' | 'bearer_token') => (
     <PasswordInput
@@ -68,50 +72,43 @@ export const Signals = ({ id, of, now }: Props) => {
   )
   return (
     <Section title={t('signals.title')} intro={t('signals.intro')}>
-      <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          save.mutate(undefined, { onError: form.setProblem })
-        }}
-      >
-        <Stack>
-          <Failure error={status.error} />
-          {status.data && <Copyable label={t('signals.logout_url')} value={status.data.logout_url} />}
-          {isProvider ? (
-            <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
-          ) : (
-            <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />
-          )}
-          {isProvider && (
-            <DurationInput label={t('signals.unconfirmed')} description={t('signals.unconfirmed_help')} {...form.pick('max_unconfirmed')} />
-          )}
-          {v.recheck_after && (
-            <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />
-          )}
-          <NativeSelect
-            label={t('signals.delivery')}
-            {...form.text('delivery')}
-            data={[
-              { value: '', label: t('signals.off') },
-              { value: 'poll', label: t('signals.poll') },
-              { value: 'push', label: t('signals.push') },
-            ]}
-          />
-          {v.delivery && (
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('signals.client_id')} {...form.text('client_id')} />
-              {secret(v.client_id ? 'client_secret' : 'bearer_token')}
-              {v.client_id && <TextInput label={t('signals.scope')} placeholder="ssf.read ssf.manage" {...form.text('scope')} />}
-              <TextInput label={t('signals.issuer')} type="url" {...form.text('issuer')} />
-              <TextInput label={t('signals.audience')} {...form.text('audience')} />
-              {pollsByHand(v) && <TextInput label={t('signals.poll_url')} required {...form.text('poll_url')} />}
-            </SimpleGrid>
-          )}
-          {v.delivery === 'push' && status.data && <Copyable label={t('signals.push_url')} value={status.data.push_url} />}
-          {s.delivery && status.data && <Stream status={status.data} />}
-          <Submit error={form.rest} busy={save.isPending} label={t('signals.save')} />
-        </Stack>
-      </form>
+      <Form of={form} act={save}>
+        <Failure error={status.error} />
+        {status.data && <Copyable label={t('signals.logout_url')} value={status.data.logout_url} />}
+        {isProvider ? (
+          <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
+        ) : (
+          <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />
+        )}
+        {isProvider && (
+          <DurationInput label={t('signals.unconfirmed')} description={t('signals.unconfirmed_help')} {...form.pick('max_unconfirmed')} />
+        )}
+        {v.recheck_after && (
+          <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />
+        )}
+        <NativeSelect
+          label={t('signals.delivery')}
+          {...form.text('delivery')}
+          data={[
+            { value: '', label: t('signals.off') },
+            { value: 'poll', label: t('signals.poll') },
+            { value: 'push', label: t('signals.push') },
+          ]}
+        />
+        {v.delivery && (
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('signals.client_id')} {...form.text('client_id')} />
+            {secret(v.client_id ? 'client_secret' : 'bearer_token')}
+            {v.client_id && <TextInput label={t('signals.scope')} placeholder="ssf.read ssf.manage" {...form.text('scope')} />}
+            <TextInput label={t('signals.issuer')} type="url" {...form.text('issuer')} />
+            <TextInput label={t('signals.audience')} {...form.text('audience')} />
+            {pollsByHand(v) && <TextInput label={t('signals.poll_url')} required {...form.text('poll_url')} />}
+          </SimpleGrid>
+        )}
+        {v.delivery === 'push' && status.data && <Copyable label={t('signals.push_url')} value={status.data.push_url} />}
+        {s.delivery && status.data && <Stream status={status.data} />}
+        <Submit label={t('signals.save')} />
+      </Form>
     </Section>
   )
 }

@@ -6,9 +6,13 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
+import { useAct } from './act'
 import { entryPage } from './catalogue'
 import { DeprecatedBadge } from './deprecation'
-import { Danger, Empty, Failure, Rows, Section, useAct, type Column } from './parts'
+import { Danger } from './dialog'
+import { Failure } from './failure'
+import { Rows, type Column } from './listing'
+import { Empty, Section } from './parts'
 import { Receipt } from './receipt'
 
 export type Subscription = components['schemas']['Subscription']
@@ -138,12 +142,7 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
         </Button>
       )}
       {s.state !== 'declined' && s.key_type === 'SANDBOX' && !s.production_requested && (
-        <Button
-          size="compact-sm"
-          variant="subtle"
-          loading={widen.isPending && widen.variables === s.api}
-          onClick={() => widen.mutate(s.api)}
-        >
+        <Button size="compact-sm" variant="subtle" {...widen.button(s.api)}>
           {t('subs.ask_production')}
         </Button>
       )}

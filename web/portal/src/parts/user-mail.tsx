@@ -1,8 +1,10 @@
 import { Button, Group, Stack, Text } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
+import { useGet } from '../api/queries'
 import { moment, useText } from '../text/text'
-import { Failure, Section, useAct } from './parts'
+import { useAct } from './act'
+import { Failure } from './failure'
+import { Section } from './parts'
 
 type Kind = 'invitation' | 'password_reset' | 'verification'
 type User = { id: string; email?: string; email_verified?: boolean; has_password?: boolean; user_store?: string }
@@ -13,7 +15,7 @@ const kindFor = (u: User): Kind => (!u.has_password ? 'invitation' : u.email_ver
 /** UserMail sends an invitation, a verification link or a password reset link to a built-in user. */
 export const UserMail = ({ user }: { user: User }) => {
   const t = useText()
-  const status = useQuery({ queryKey: ['mail'], queryFn: ({ signal }) => call('get', '/admin/v1/mail', { signal }) })
+  const status = useGet(['mail'], '/admin/v1/mail')
   const send = useAct(
     (kind: Kind) => call('post', '/admin/v1/users/{id}/mail', { path: { id: user.id }, body: { kind, to: user.email } }),
     ['users'],
@@ -31,7 +33,7 @@ export const UserMail = ({ user }: { user: User }) => {
       {ready && (
         <Stack>
           <Group>
-            <Button variant="light" loading={send.isPending} onClick={() => send.mutate(kind)}>
+            <Button variant="light" {...send.button(kind)}>
               {t(`mail.${kind}`)}
             </Button>
           </Group>

@@ -1,4 +1,6 @@
 import { skipToken, useQuery, useQueryClient, type QueryClient } from '@tanstack/react-query'
+import { forgetWrites } from '../api/client'
+import { refetch } from './act'
 
 type Work<T> = { running: boolean; told?: T; error?: unknown }
 
@@ -15,7 +17,7 @@ export const useWork = <A, T>(
   const queryKey = ['work', name]
   const now = useQuery<Work<T>>({ queryKey, queryFn: skipToken, gcTime: Infinity }).data ?? { running: false }
   const put = (change: Partial<Work<T>>) => queries.setQueryData<Work<T>>(queryKey, (was) => ({ running: false, ...was, ...change }))
-  /** run throws errors to its caller. begin only stores them. */
+  /** run throws errors to its caller. begin only stores them, and is never a repeat. */
   const run = async (argument: A) => {
     put({ running: true, told: undefined, error: undefined })
     try {
@@ -25,10 +27,13 @@ export const useWork = <A, T>(
       throw error
     } finally {
       put({ running: false })
-      for (const name of changes) void queries.invalidateQueries({ queryKey: name === 'everything' ? undefined : [name] })
+      void refetch(queries, changes)
     }
   }
-  const begin = (argument: A) => run(argument).catch(() => {})
+  const begin = (argument: A) => {
+    forgetWrites()
+    return run(argument).catch(() => {})
+  }
   /** forget clears a result that must be shown only once, such as a secret. */
   const forget = () => put({ told: undefined, error: undefined })
   return { ...now, begin, run, forget }

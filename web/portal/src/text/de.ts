@@ -1,3 +1,4 @@
+import type { Key } from './en'
 import { agents } from './de-agents'
 import { apiKeys } from './de-api-keys'
 import { bin } from './de-bin'
@@ -20,7 +21,7 @@ import { subscriptions } from './de-subscriptions'
 
 export { default as connectors } from './de-connectors.json'
 
-export const de: Record<string, string> = {
+export const de: Record<Key, string> = {
   ...agents,
   ...apiKeys,
   ...bin,
@@ -46,6 +47,8 @@ export const de: Record<string, string> = {
   'app.menu': 'Menü',
   'app.theme': 'Hell oder dunkel',
   'app.language': 'Sprache',
+  'app.still_signed_in':
+    'Das ist fehlgeschlagen, Sie sind also vielleicht noch angemeldet. Prüfen Sie die Verbindung, und melden Sie sich erneut ab.',
   'app.sign_out': 'Abmelden',
   'app.account': 'Mein Konto',
   'app.tenant': 'Mandant {tenant}',
@@ -92,7 +95,6 @@ export const de: Record<string, string> = {
   'common.show_password': 'Passwort zeigen oder verbergen',
   'common.copy': 'Kopieren',
   'common.copied': 'Kopiert',
-  'common.refresh': 'Neu laden',
   'common.yes': 'ja',
   'common.no': 'nein',
   'common.enabled': 'aktiv',
@@ -109,10 +111,24 @@ export const de: Record<string, string> = {
   'common.once': 'Das wird nur dieses eine Mal gezeigt. Bewahren Sie es sicher auf.',
   'common.request': 'Anfrage {id}',
   'common.unreachable': 'Der Server ist nicht erreichbar. Ihre Änderungen sind nicht verloren; versuchen Sie es gleich noch einmal.',
-  'common.changed': 'Jemand hat das gleichzeitig geändert. Sehen Sie es sich noch einmal an und speichern Sie dann.',
+  'common.changed': 'Jemand anderes hat diesen Eintrag inzwischen geändert. Prüfen Sie ihn, und versuchen Sie es erneut.',
+  'common.unknown':
+    'Die Antwort des Servers kam nicht an. Ob dies ausgeführt wurde, ist daher unbekannt. Prüfen Sie den Eintrag, oder versuchen Sie es erneut.',
+  'common.merged':
+    'Nicht gespeichert, weil jemand anderes diesen Eintrag geändert hat. Das Formular enthält jetzt diese Änderungen und Ihre. Prüfen Sie es, und speichern Sie erneut.',
+  'common.close_once': 'Das Secret lässt sich nicht noch einmal anzeigen. Trotzdem schließen?',
+  'common.discard': 'Ungespeicherte Änderungen verwerfen?',
+  'common.broken': 'Dieser Teil lässt sich nicht anzeigen. Laden Sie die Seite neu. ({error})',
+  'login.old':
+    'Nicht ausgeführt, weil dafür eine neue Anmeldung nötig ist. Sie öffnet sich in einem neuen Tab, und Ihre Eingaben bleiben hier.',
+  'login.renewed': 'Sie sind wieder angemeldet, aber dies ist noch nicht ausgeführt. Drücken Sie die Schaltfläche noch einmal.',
+  'login.ended': 'Ihre Sitzung ist beendet. Melden Sie sich an, um mit Ihren ungespeicherten Eingaben fortzufahren.',
+  'login.returned': 'Sie sind angemeldet. Schließen Sie diesen Tab, und beenden Sie Ihre Änderung im anderen.',
+  'parse.whole': 'Geben Sie statt „{text}“ eine ganze Zahl ein, die nicht negativ ist.',
+  'parse.zero': '0 ist hier nicht möglich. Geben Sie eine andere Zahl ein, oder lassen Sie das Feld leer.',
+  'parse.pair': 'Schreiben Sie „{text}“ als Name = Wert.',
   'common.ago': 'vor {time}',
   'common.never': 'nie',
-  'common.one_per_line': 'Eine je Zeile',
   'common.default': 'Vorgabe',
   'common.type_name': 'Zur Bestätigung {name} eingeben',
   'common.confirm_lockout': 'Trotzdem, auch wenn ich meine Rechte verliere',
@@ -186,6 +202,7 @@ export const de: Record<string, string> = {
   'secret.endless': 'Das aktuelle Secret läuft nicht ab.',
   'secret.previous_until': 'Das vorige Secret gilt noch bis {when}.',
   'secret.previous_endless': 'Das vorige Secret gilt noch bis zum nächsten Wechsel.',
+  'secret.ends_previous': 'Das vorherige Secret gilt noch und ist vielleicht in Gebrauch. Ein neues Secret beendet es sofort.',
   'secret.set_expiry': 'Ablauf festlegen',
   'secret.end_previous': 'Voriges Secret beenden',
   'secret.chosen': 'Secret aus Ihrem Secret-Speicher',
@@ -213,7 +230,6 @@ export const de: Record<string, string> = {
   'clients.approved_by': 'Freigegeben von {who}, {when}',
   'clients.waiting':
     'Der Mandant {tenant} hat seinem Client Folgendes hinzugefügt. Hier wirkt es erst, wenn Sie die Anwendung noch einmal annehmen:',
-  'clients.self': 'hat sich selbst registriert',
   'clients.snippets': 'Ausprobieren',
   'clients.raw': 'Alle Angaben',
 
@@ -281,7 +297,6 @@ export const de: Record<string, string> = {
   'managers.preview': 'Wer verliert den Zugang?',
   'managers.loses': 'Diese verlieren den Zugang: {users}',
   'managers.loses_none': 'Niemand verliert den Zugang.',
-  'managers.confirm': 'Speichern, obwohl ich selbst den Zugang verliere',
   'managers.delete_help': 'Keins seiner Tokens wird ab dann angenommen. Seine Clients bleiben dort.',
   'managers.delete_used': 'Löschen und beenden, was ihn benutzt',
   'managers.pending': 'Ausstehende Änderungen',
@@ -788,7 +803,6 @@ export const de: Record<string, string> = {
   'cluster.intro': 'Die Knoten, die sich einen Zustand teilen.',
   'cluster.none': 'Keine',
   'cluster.node': 'Knoten',
-  'cluster.role': 'Rolle',
   'cluster.votes': 'Stimmt ab',
   'cluster.lag': 'Rückstand',
   'cluster.contact': 'Letzter Kontakt',

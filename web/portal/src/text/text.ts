@@ -10,11 +10,13 @@ export type Words = { own: Record<Key, string>; connectors: Record<string, strin
 
 const english: Words = { own: en, connectors: {} }
 
+export const hasText = (key: string): key is Key => key in en
+
 /** load returns the texts of a language. */
 export const load = async (language: Language): Promise<Words> => {
   if (language === 'en') return english
   const { de, connectors } = await import('./de')
-  return { own: { ...en, ...de }, connectors }
+  return { own: de, connectors }
 }
 
 /** preferred is the language that was chosen last, or the browser's first one that we have. */
@@ -35,7 +37,8 @@ export type Text = {
 export const textOf = (words: Words, language: Language): Text =>
   Object.assign(
     (key: Key, values: Record<string, string | number> = {}) =>
-      words.own[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? (name === 'brand' ? brand.name : ''))),
+      // A newer node may send a value that this build has no text for.
+      (words.own[key] ?? key).replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? (name === 'brand' ? brand.name : ''))),
     {
       language,
       connector: (text?: string) => (text && Object.hasOwn(words.connectors, text) ? words.connectors[text] : text),

@@ -1,0 +1,137 @@
+// What can befall a write: the network is cut, the login is too old, a colleague is quicker, the answer is lost, the button is
+// pressed twice. sweep takes one form of sweep-forms.mjs through all of that, and it must end as one deliberate act does.
+
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { address } from '../lib/keyraft.mjs'
+import { isReal } from './browser.mjs'
+import { signedIn } from './people.mjs'
+
+// api calls the admin API, or the developers' for a path that begins with /applications.
+export async function api(method, path, body) {
+  const answer = await fetch(`${address}/${path.startsWith('/applications') ? 'devportal' : 'admin'}/v1${path}`, {
+    method,
+    headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' },
+    body: JSON.stringify(body),
+  })
+  const text = await answer.text()
+  assert.ok(answer.ok, `${method} ${path}: ${answer.status} ${text}`)
+  return text && JSON.parse(text)
+}
+
+// listForms returns the components of the portal that hold a form which writes, and those that hold a form outside the frame.
+export function listForms() {
+  const source = new URL('../../../web/portal/src/', import.meta.url)
+  const parts = readdirSync(source, { recursive: true }).filter((name) => name.endsWith('.tsx')).flatMap((file) =>
+    readFileSync(new URL(file, source), 'utf8').split(/^(?:export )?const /m).map((code) => ({ name: `${file.slice(0, -4)} ${/^\w*/.exec(code)}`, code })))
+  const having = (form) => parts.filter(({ code }) => form.test(code)).map(({ name }) => name).sort()
+  return { writing: having(/<Form\s+(?!\s|reads)/), bare: having(/<form\s/) }
+}
+
+export const operator = (t, options) => signedIn(t, undefined, { allowed: /status of 4|net::ERR_(FAILED|INTERNET_DISCONNECTED)/, ...options })
+
+const isWrite = (r) => r.method() !== 'GET' && isReal(r) && !/(preview|discover|passes|\/portal\/session)$/.test(new URL(r.url()).pathname)
+
+// befall hands the page's writes to mishap while steps run, and returns how many there were.
+export async function befall(window, mishap, steps) {
+  let writes = 0
+  const handle = (route) => (isWrite(route.request()) ? mishap(route, ++writes) : route.fallback())
+  await window.route('**/v1/**', handle)
+  await steps()
+  await window.unroute('**/v1/**', handle)
+  return writes
+}
+
+// A node gives this answer only 15 minutes after a login.
+export const refuseOldLogin = (route) => route.fulfill({
+  status: 401, headers: { 'www-authenticate': 'Bearer error="insufficient_user_authentication"' }, json: { code: 'insufficient_user_authentication', detail: 'sign in again' },
+})
+
+export async function loseAnswer(route) {
+  const answer = await route.fetch({ headers: await route.request().allHeaders() })
+  assert.ok(answer.ok(), await answer.text())
+  await route.abort()
+}
+
+const timeless = (record) => JSON.stringify(record, (name, value) => (['generation', 'updated_at', 'status'].includes(name) ? undefined : value))
+
+export async function sweep(person, form) {
+  const { window, main, dialog } = person
+  const { page, opens = [], types = {}, prepare, presses = 'Save', agrees, creates, edits, theirs, shows, once, goesOn } = form
+  const within = opens.length ? dialog.first() : main
+  const button = within.getByRole('button', { name: presses, exact: true }).last()
+  const says = (text) => window.getByRole('alert').filter({ hasText: text }).first().waitFor()
+  const count = async () => (await api('GET', creates)).items.length
+  const read = async () => timeless(creates ? await count() : await api('GET', edits ?? '/audit?hide_logins=true&limit=1000'))
+  const fill = async () => {
+    for (const name of opens) await person.button(name)
+    await prepare?.(person)
+    for (const [label, text] of Object.entries(types)) await person.field(label).fill(text)
+  }
+  const assertKept = async () => {
+    for (const [label, text] of Object.entries(types)) assert.equal(await person.field(label).inputValue(), text, label)
+  }
+  const press = async (isAsked = agrees) => {
+    await button.focus() // closes any dropdown that covers it
+    await button.dblclick()
+    if (isAsked) await dialog.last().getByRole('button', { name: agrees, exact: true }).click()
+  }
+
+  await window.goto(`${address}/portal${page}`)
+  await fill()
+  const before = await read()
+
+  // A write that was kept back would be sent when the network returns, and be counted below.
+  await window.context().setOffline(true)
+  await press(false)
+  await says(/can’t be reached|did not arrive/)
+  await assertKept()
+  if (opens.length) {
+    await within.getByRole('button', { name: 'Close', exact: true }).click()
+    await dialog.waitFor({ state: 'detached' })
+  }
+  const refused = await befall(window, refuseOldLogin, async () => {
+    await window.context().setOffline(false)
+    if (opens.length) await fill()
+    await press()
+    await window.getByRole('link', { name: 'Sign in again' }).waitFor()
+  })
+  assert.equal(refused, 1, 'writes after one double click')
+  await assertKept()
+  assert.equal(await read(), before, 'a write that failed or was cancelled has happened')
+
+  if (theirs) {
+    await api(form.theirMethod ?? 'PATCH', edits, form.theirMethod ? { ...await api('GET', edits), ...theirs } : theirs)
+    const changed = await read()
+    await press(false)
+    await says('somebody else changed this record')
+    await assertKept()
+    assert.equal(await read(), changed, 'a write has passed a change that its author had not seen')
+  }
+
+  const unwritten = await read()
+  const lost = await befall(window, loseAnswer, async () => {
+    await press()
+    await (shows ? main.getByText(shows, { exact: true }).first().waitFor() : says('may or may not have been done'))
+  })
+  assert.equal(lost, 1, 'writes after one double click')
+  const written = await read()
+  if (!goesOn && !form.leavesNoTrace) assert.notEqual(written, unwritten, 'the write whose answer was lost has not happened')
+  if (shows) return
+
+  await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && r.ok()), press(false)])
+  await window.locator('form[aria-busy=true]').waitFor({ state: 'detached' })
+  if (once) {
+    await window.getByText('This value is shown only once.').waitFor()
+    await window.keyboard.press('Escape')
+    await window.locator('[data-once]').getByRole('button', { name: 'Close', exact: true }).click()
+  }
+  assert.deepEqual(await window.getByRole('alert').allInnerTexts(), [])
+  if (creates) assert.equal(await count(), Number(before) + 1)
+  else assert.equal(await read(), written, 'the repeat has changed something')
+  if (!edits) return
+
+  const stored = await api('GET', edits)
+  for (const [name, value] of Object.entries({ ...theirs, ...form.stores })) assert.deepEqual(stored[name], value, name)
+  if (!opens.length) await assertKept()
+}

@@ -1,0 +1,84 @@
+import { notifyManager, useMutation, useQueryClient, type QueryClient } from '@tanstack/react-query'
+import { useState } from 'react'
+import { forgetWrites, isUnknown, Problem } from '../api/client'
+import type { Key } from '../text/en'
+import { closeDropdown, here, stay } from './focus'
+import { isSame } from './merge'
+import { announce } from './notice'
+import { changeWarnings } from './warnings'
+
+/** actions counts the actions under way, and knows which began last. */
+export const actions = { running: 0, latest: undefined as unknown }
+
+/**
+ * useAct runs an action, then refetches the queries named in `changes`. An action with changes is confirmed to the user
+ * with the text `said`. Running it again after a lost answer is a repeat, until it succeeds or is reset, or another action runs.
+ */
+export const useAct = <A = void, R = unknown>(
+  act: (argument: A) => Promise<R>,
+  changes: readonly string[],
+  done?: (result: R, argument: A) => void,
+  said: Key | false = changes.length > 0 && 'common.saved',
+) => {
+  const client = useQueryClient()
+  const [underWay] = useState(() => new Set<string>())
+  const mutation = useMutation({
+    mutationFn: act,
+    onError: (error) => {
+      closeDropdown()
+      if (isUnknown(error) || (error instanceof Problem && error.status === 412)) void refetch(client, changes)
+    },
+    onSuccess: async (result, argument) => {
+      if (actions.latest === underWay) forgetWrites()
+      if (said) announce(said)
+      await refetch(client, changes)
+      done?.(result, argument)
+      changeWarnings.follow()
+    },
+  })
+
+  /** run rejects with null, as for a cancelled question, if the same action is still under way. */
+  const run = async (argument: A) => {
+    const name = JSON.stringify(argument)
+    if (underWay.has(name)) throw null
+    underWay.add(name)
+    if (actions.latest !== underWay) forgetWrites()
+    actions.latest = underWay
+    actions.running++
+    announce() // an earlier confirmation must not stand beside an error
+    changeWarnings.clear()
+    const at = here()
+    try {
+      return await mutation.mutateAsync(argument)
+    } finally {
+      underWay.delete(name)
+      actions.running--
+      stay(at)
+    }
+  }
+  const reset = () => {
+    if (actions.latest === underWay) forgetWrites()
+    mutation.reset()
+  }
+  const mutate = (argument: A) => void run(argument).catch(() => {})
+  /** button binds a button that runs the action at once */
+  const button = (argument: A) => ({ loading: mutation.isPending && isSame(mutation.variables, argument), onClick: () => mutate(argument) })
+  return { ...mutation, mutateAsync: run, mutate, reset, button }
+}
+
+/** refetch loads the named queries again. */
+export const refetch = async (client: QueryClient, names: readonly string[]) => {
+  await Promise.all(names.map((name) => client.invalidateQueries({ queryKey: name === 'everything' ? undefined : [name] })))
+  await new Promise((resume) => notifyManager.schedule(() => resume(undefined))) // pages learn of it a moment later
+}
+
+export type Sure = { confirm_lockout?: true; force?: true }
+
+/**
+ * sure returns the confirmation parameters for retrying a rejected request. The server requires them when users remove
+ * their own access, or remove something that is in use.
+ */
+export const sure = (error: unknown, forced = false): Sure => {
+  const code = error instanceof Problem ? error.code : ''
+  return code === 'locks_you_out' ? { confirm_lockout: true } : forced && code === 'in_use' ? { force: true } : {}
+}

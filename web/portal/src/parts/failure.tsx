@@ -1,0 +1,46 @@
+import { Alert, Text } from '@mantine/core'
+import type { ReactNode } from 'react'
+import { ErrorBoundary } from 'react-error-boundary'
+import { isUnknown, Problem } from '../api/client'
+import { useText } from '../text/text'
+import { OldLogin } from './new-login'
+import { Unparsed } from './parse'
+
+/** useExplain returns a function that converts an error to a message for the user. */
+export const useExplain = () => {
+  const t = useText()
+  return (error: unknown) => {
+    if (error instanceof Unparsed) return t(error.text, { text: error.detail })
+    if (!(error instanceof Problem)) return String(error)
+    if (isUnknown(error)) return t('common.unknown')
+    if (error.status === 0) return t('common.unreachable')
+    return error.status === 412 ? t('common.changed') : error.detail
+  }
+}
+
+/** Failure shows an error and how to fix it. */
+export const Failure = ({ error }: { error: unknown }) => {
+  const explain = useExplain()
+  const t = useText()
+  if (!error) return null
+  return (
+    <Alert color="red" variant="light" role="alert">
+      {error instanceof Problem && error.code === 'insufficient_user_authentication' ? <OldLogin key={error.requestId} /> : explain(error)}
+      {error instanceof Problem && error.requestId && error.status >= 500 && (
+        <Text size="xs" mt={4}>
+          {t('common.request', { id: error.requestId })}
+        </Text>
+      )}
+    </Alert>
+  )
+}
+
+/** Boundary keeps an error in its children from blanking the rest of the portal. */
+export const Boundary = ({ children }: { children: ReactNode }) => {
+  const t = useText()
+  return (
+    <ErrorBoundary fallbackRender={({ error }) => <Failure error={t('common.broken', { error: String(error) })} />}>
+      {children}
+    </ErrorBoundary>
+  )
+}

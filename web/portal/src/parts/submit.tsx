@@ -1,0 +1,105 @@
+import { Alert, Button, Group, Stack, type ButtonProps } from '@mantine/core'
+import { createContext, use, type ReactNode, type SyntheticEvent } from 'react'
+import { useText } from '../text/text'
+import { sure } from './act'
+import { Failure } from './failure'
+import { Conflict, useForm } from './form'
+import { isObject, without } from './merge'
+
+type Act = { mutateAsync: (sure: never) => Promise<unknown>; reset: () => void; isPending: boolean; error: unknown }
+type Input = Pick<ReturnType<typeof useForm>, 'isEdited' | 'rest' | 'setProblem' | 'saved' | 'reset'> & { saves?: number }
+
+const Frame = createContext<{ of?: Input; act: Act } | undefined>(undefined)
+
+type Props = {
+  of?: Input
+  /** gets the confirmations that its last attempt was asked for; see `sure` */
+  act: Act
+  /** the form stores nothing, so it may be left without a question */
+  reads?: boolean
+  /** the act goes on and shows its result without the form, so its dialog may be closed meanwhile */
+  outlasts?: boolean
+  /** the act can be forced for a record that is in use */
+  forces?: boolean
+  onError?: (error: unknown) => void
+  children: ReactNode
+}
+
+/** Form is the frame of every form: it runs `act`, puts errors at their fields, and marks unsaved input for the guards. */
+export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Props) => {
+  const submit = (e: SyntheticEvent) => {
+    e.preventDefault()
+    of?.setProblem(undefined)
+    act.mutateAsync(sure(act.error, forces) as never).then(of?.saved, (error) => {
+      of?.setProblem(error)
+      onError?.(error)
+    })
+  }
+  const mayBeLeft = outlasts && act.isPending
+  const reset = () => {
+    of?.reset()
+    act.reset()
+  }
+  return (
+    <form
+      onSubmit={submit}
+      onReset={reset}
+      aria-busy={act.isPending && !mayBeLeft}
+      data-edited={(of?.isEdited && !reads && !mayBeLeft) || undefined}
+    >
+      <Frame value={{ of, act }}>
+        {/* A field may hold text of its own, which a save outdates. */}
+        <Stack key={of?.saves}>{children}</Stack>
+      </Frame>
+    </form>
+  )
+}
+
+/** Submit renders a form's error message and its submit button. In a page-long form, they stay in sight once it is edited. */
+export const Submit = ({ error, label, ...button }: { error?: unknown; label?: string } & ButtonProps) => {
+  const t = useText()
+  const { of, act } = use(Frame)!
+  const shown = error || (of ? of.rest : act.error)
+  return (
+    <Stack className="submit">
+      {shown instanceof Conflict ? <Conflicts of={shown} /> : <Failure error={shown} />}
+      <Group justify="flex-end">
+        {button.children}
+        <Button type="submit" loading={act.isPending} {...button}>
+          {sure(act.error).confirm_lockout ? t('common.confirm_lockout') : (label ?? t('common.save'))}
+        </Button>
+      </Group>
+    </Stack>
+  )
+}
+
+const describe = (value: unknown): string => {
+  if (Array.isArray(value)) return value.map(describe).join('; ')
+  if (!isObject(value)) return String(value ?? '')
+  const members = Object.entries(value).filter(([, member]) => member)
+  return members.map(([name, member]) => (member === true ? name : `${name}: ${describe(member)}`)).join(', ')
+}
+
+/** Conflicts shows what a colleague has changed. Of a list, it shows only the items that differ. */
+const Conflicts = ({ of }: { of: Conflict }) => {
+  const t = useText()
+  const labelOf = (name: string) =>
+    document.querySelector(`[data-field="${name}"] [class*=-label]:not(:has([class*=-label]))`)?.firstChild?.textContent ??
+    name.replaceAll('_', ' ')
+  const side = (value: unknown, other: unknown) => {
+    if (typeof value === 'boolean') return t(value ? 'common.yes' : 'common.no')
+    return describe(Array.isArray(value) && Array.isArray(other) ? without(value, other) : value) || '–'
+  }
+  return (
+    <Alert color="yellow" variant="light" role="alert" className="conflicts">
+      {t('common.merged')}
+      <ul tabIndex={0}>
+        {of.changes.map(({ name, before, after }) => (
+          <li key={name}>
+            <b>{labelOf(name)}:</b> <del>{side(before, after)}</del> → <ins>{side(after, before)}</ins>
+          </li>
+        ))}
+      </ul>
+    </Alert>
+  )
+}
