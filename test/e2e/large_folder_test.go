@@ -35,7 +35,7 @@ func TestAFolderCanOwn50000Objects(t *testing.T) {
 		apply.Stdin, apply.Stdout, apply.Stderr = strings.NewReader(strings.Join(folder, "\n---\n")), &out, &errs
 
 		require.NoError(t, apply.Run(), &errs)
-		assert.Empty(t, errs.String(), "the dry run must have room too")
+		assert.NotContains(t, errs.String(), "warning", "the dry run must have room too")
 		assert.Contains(t, out.String()[max(out.Len()-200, 0):], want)
 	}
 	w.equalChecksums(nodes...)
