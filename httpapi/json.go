@@ -56,7 +56,7 @@ func decodeJSON(body []byte, into any, maxMembers int) error {
 	case errors.As(err, &kind):
 		field := jsonFieldPath(reflect.TypeOf(into), kind.Field)
 		if field == "" { // a custom UnmarshalJSON does not know where it is
-			field = findRefused(body, "", reflect.TypeOf(into))
+			field = jsonFieldPath(reflect.TypeOf(into), findRefused(body, "", reflect.TypeOf(into)))
 		}
 		jsonType, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
 		return badJSON(field, "the value has the type %s; %s", jsonType, describeExpectedType(kind.Type))
@@ -236,10 +236,10 @@ func (c *jsonChecker) checkNumber(path []byte, text string) error {
 	return nil
 }
 
-// jsonFieldPath removes the indexes and map keys from the dotted path in an encoding/json error about a value of type t.
+// jsonFieldPath removes the indexes and map keys from a path into a value of type t.
 func jsonFieldPath(t reflect.Type, path string) string {
 	var names []string
-	for name := range strings.SplitSeq(path, ".") {
+	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '.' || r == '[' }) {
 		if field := fieldsOf(t)[name]; field != nil {
 			names = append(names, name)
 			t = field
