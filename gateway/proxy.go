@@ -494,7 +494,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 
 	dropOtherUpgrade(r, route)
 	in.outcome.sentAt = time.Now()
-	reverse.ServeHTTP(w, r.WithContext(guard.delivery.watch(guard.ctx)))
+	reverse.ServeHTTP(w, lendBody(r.WithContext(guard.delivery.watch(guard.ctx))))
 	aborted = false
 	guard.endUpload(r.Body)
 }
