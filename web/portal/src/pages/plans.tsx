@@ -113,7 +113,7 @@ const periods = {
   model_token_rate: ['minute'],
 } as const
 
-const limitOf = <P,>(field: string, text: string, per: P) => (text.trim() ? { limit: wholeOf(field, text)!, per } : undefined)
+const limitOf = <P,>(field: string, text: string, per: P) => (text.trim() ? { limit: wholeOf(field, text, true)!, per } : undefined)
 
 const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
   const t = useText()

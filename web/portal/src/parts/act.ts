@@ -26,7 +26,9 @@ export const useAct = <A = void, R = unknown>(
     mutationFn: act,
     onError: (error) => {
       closeDropdown()
-      if (isUnknown(error) || (error instanceof Problem && error.status === 412)) void refetch(client, changes)
+      // New data could take a dialog away, with its message and the chance to repeat. There, reset loads it.
+      const isShownNow = isUnknown(error) && !document.querySelector('[role=dialog] form')
+      if (isShownNow || (error instanceof Problem && error.status === 412)) void refetch(client, changes)
     },
     onSuccess: async (result, argument) => {
       if (actions.latest === underWay) forgetWrites()
@@ -58,6 +60,7 @@ export const useAct = <A = void, R = unknown>(
   }
   const reset = () => {
     if (actions.latest === underWay) forgetWrites()
+    if (isUnknown(mutation.error)) void refetch(client, changes)
     mutation.reset()
   }
   const mutate = (argument: A) => void run(argument).catch(() => {})

@@ -119,6 +119,10 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
     },
     changes.length > 0 && (label === t('common.delete') ? 'common.deleted' : 'notice.done'),
   )
+  const cancel = () => {
+    run.reset()
+    close()
+  }
   return (
     <>
       <Button
@@ -126,7 +130,6 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
         variant={subtle ? 'subtle' : plain ? 'default' : 'light'}
         size={subtle ? 'compact-sm' : 'sm'}
         onClick={() => {
-          run.reset()
           setTyped('')
           setOpen(true)
         }}
@@ -146,7 +149,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
             />
           )}
           <Submit color="red" disabled={Boolean(word) && typed !== word} label={force && sure(run.error, true).force ? force : label}>
-            <Button variant="default" disabled={run.isPending} onClick={close}>
+            <Button variant="default" disabled={run.isPending} onClick={cancel}>
               {t('common.cancel')}
             </Button>
           </Submit>

@@ -101,8 +101,8 @@ export class Conflict extends Problem {
 }
 
 /**
- * useEdit is useForm for a stored record. The form follows `now`, but for the fields that the user has edited. Pass `edit` or
- * `seen` to `call`: a colleague's change then stops the save once, is shown, and is merged into the input.
+ * useEdit is useForm for a stored record. The form follows `now`, but for the fields that the user has edited. Pass `seen` or
+ * `edit` to `call`: a colleague's change then stops the save once, is shown, and is merged into the input.
  */
 export const useEdit = <R, T extends object>(now: R, valuesOf: (record: R) => T, look?: Look<T>) => {
   const stored = valuesOf(now)
@@ -133,11 +133,17 @@ export const useEdit = <R, T extends object>(now: R, valuesOf: (record: R) => T,
     const after = bodyOf(values)
     return Object.fromEntries(changed(bodyOf(base), after).map((name) => [name, after[name] ?? null])) as Partial<B>
   }
+  /** edit returns the options of such a patch. It passes a colleague's change of other members, which it leaves alone. */
+  const edit = <B extends object>(bodyOf: (values: T) => B) => {
+    const body = patch(bodyOf)
+    const overlaps = (record: R) => changed(bodyOf(base), bodyOf(valuesOf(record))).some((name) => name in body)
+    return { body, seen: (record: R) => overlaps(record) && seen(record) }
+  }
   return {
     ...form,
     seen,
     patch,
-    edit: <B extends object>(bodyOf: (values: T) => B) => ({ body: patch(bodyOf), seen }),
+    edit,
     saves,
     saved: () => {
       form.saved()
