@@ -53,6 +53,7 @@ export async function loseAnswer(route) {
   await route.abort()
 }
 
+const keyOf = (exchange) => exchange.request().headers()['idempotency-key']
 const timeless = (record) => JSON.stringify(record, (name, value) => (['generation', 'updated_at', 'status'].includes(name) ? undefined : value))
 
 export async function sweep(person, form) {
@@ -60,7 +61,12 @@ export async function sweep(person, form) {
   const { page, opens = [], types = {}, prepare, presses = 'Save', agrees, creates, edits, theirs, shows, once, goesOn } = form
   const within = opens.length ? dialog.first() : main
   const button = within.getByRole('button', { name: presses, exact: true }).last()
-  const says = (text) => window.getByRole('alert').filter({ hasText: text }).first().waitFor()
+  const settles = () => window.locator('form[aria-busy=true]').waitFor({ state: 'detached' })
+  const says = async (text) => {
+    const submit = within.locator('.submit') // other parts of the page may report the network too
+    await ((await submit.count()) ? submit : within).getByRole('alert').filter({ hasText: text }).first().waitFor()
+    await settles()
+  }
   const count = async () => (await api('GET', creates)).items.length
   const read = async () => timeless(creates ? await count() : await api('GET', edits ?? '/audit?hide_logins=true&limit=1000'))
   const fill = async () => {
@@ -79,6 +85,7 @@ export async function sweep(person, form) {
 
   await window.goto(`${address}/portal${page}`)
   await fill()
+  await button.waitFor()
   const before = await read()
 
   // A write that was kept back would be sent when the network returns, and be counted below.
@@ -94,14 +101,15 @@ export async function sweep(person, form) {
     await window.context().setOffline(false)
     if (opens.length) await fill()
     await press()
-    await window.getByRole('link', { name: 'Sign in again' }).waitFor()
+    await says('Sign in again')
   })
   assert.equal(refused, 1, 'writes after one double click')
   await assertKept()
   assert.equal(await read(), before, 'a write that failed or was cancelled has happened')
 
   if (theirs) {
-    await api(form.theirMethod ?? 'PATCH', edits, form.theirMethod ? { ...await api('GET', edits), ...theirs } : theirs)
+    const clash = form.clash ?? Object.fromEntries(Object.entries(form.stores).filter(([, value]) => value === 'mine').map(([name]) => [name, 'theirs']))
+    await api(form.isPut ? 'PUT' : 'PATCH', edits, { ...(form.isPut && await api('GET', edits)), ...theirs, ...clash })
     const changed = await read()
     await press(false)
     await says('somebody else changed this record')
@@ -110,25 +118,27 @@ export async function sweep(person, form) {
   }
 
   const unwritten = await read()
-  const lost = await befall(window, loseAnswer, async () => {
+  let key
+  const lost = await befall(window, (route) => ((key = keyOf(route)), loseAnswer(route)), async () => {
     await press()
-    await (shows ? main.getByText(shows, { exact: true }).first().waitFor() : says('may or may not have been done'))
+    await says('may or may not have been done')
   })
   assert.equal(lost, 1, 'writes after one double click')
   const written = await read()
-  if (!goesOn && !form.leavesNoTrace) assert.notEqual(written, unwritten, 'the write whose answer was lost has not happened')
-  if (shows) return
+  if (!goesOn) assert.notEqual(written, unwritten, 'the write whose answer was lost has not happened')
 
-  await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && r.ok()), press(false)])
-  await window.locator('form[aria-busy=true]').waitFor({ state: 'detached' })
+  const [repeat] = await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && r.ok()), press(false)])
+  if (!edits) assert.equal(keyOf(repeat), key) // an edit that the page has seen stored has nothing left to send
+  await settles()
   if (once) {
     await window.getByText('This value is shown only once.').waitFor()
     await window.keyboard.press('Escape')
     await window.locator('[data-once]').getByRole('button', { name: 'Close', exact: true }).click()
   }
-  assert.deepEqual(await window.getByRole('alert').allInnerTexts(), [])
+  if (shows) await main.getByText(shows, { exact: true }).first().waitFor()
+  await window.getByRole('alert').first().waitFor({ state: 'detached' })
   if (creates) assert.equal(await count(), Number(before) + 1)
-  else assert.equal(await read(), written, 'the repeat has changed something')
+  else if (!form.logsRepeats) assert.equal(await read(), written, 'the repeat has changed something')
   if (!edits) return
 
   const stored = await api('GET', edits)
