@@ -189,7 +189,7 @@ export const forms = {
   async 'parts/dialog Danger: regenerate'(n) {
     const at = await application(n)
     await api('POST', `${at}/api-keys`, { key_type: 'PRODUCTION' })
-    return { page: `${at}?tab=api-keys`, opens: ['Regenerate'], presses: 'Regenerate', once: true }
+    return { page: `${at}?tab=api-keys`, opens: ['Regenerate'], presses: 'Regenerate', once: true, shows: 'API keys' }
   },
   'parts/dialog Danger: block': async (n) => ({ page: (await subscription(n)).page, opens: ['Manage', 'Block'], presses: 'Block', shows: 'blocked' }),
   async 'parts/review Decide'(n) {

@@ -83,6 +83,17 @@ export async function sweep(person, form) {
     if (isAsked) await dialog.last().getByRole('button', { name: agrees, exact: true }).click()
   }
 
+  // A refetch in the background would show such a record's new state, and take its dialog away before the repeat.
+  const reads = { open: Promise.withResolvers(), areHeld: false, underWay: new Set() }
+  if (shows) {
+    await window.route('**/v1/**', async (route) => {
+      if (route.request().method() !== 'GET') return route.fallback()
+      if (reads.areHeld) await reads.open.promise
+      else reads.underWay.add(route.request().response().catch(() => {}))
+      return route.fallback()
+    })
+  }
+
   await window.goto(`${address}/portal${page}`)
   await fill()
   await button.waitFor()
@@ -117,6 +128,8 @@ export async function sweep(person, form) {
     assert.equal(await read(), changed, 'a write has passed a change that its author had not seen')
   }
 
+  reads.areHeld = true
+  await Promise.all(reads.underWay)
   const unwritten = await read()
   let key
   const lost = await befall(window, (route) => ((key = keyOf(route)), loseAnswer(route)), async () => {
@@ -128,6 +141,7 @@ export async function sweep(person, form) {
   if (!goesOn) assert.notEqual(written, unwritten, 'the write whose answer was lost has not happened')
 
   const [repeat] = await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && r.ok()), press(false)])
+  reads.open.resolve()
   if (!edits) assert.equal(keyOf(repeat), key) // an edit that the page has seen stored has nothing left to send
   await settles()
   if (once) {
