@@ -67,7 +67,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 		return errRefresh.Because("the refresh token is bound to another certificate")
 	case needsBinding && auth.GetJkt()+auth.GetX5T() == "": // binding it now would give it to whoever comes first
 		return errRefresh.Because("the refresh token is from before the client had to bind its tokens")
-	case isFamilyRevoked(in, family):
+	case IsFamilyRevoked(in.View, in.Client, family):
 		return errRefresh.Because("the refresh token was revoked")
 	}
 
@@ -97,12 +97,12 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	return nil
 }
 
-// isFamilyRevoked reports whether a refresh token family is revoked, for example through its client, subject
+// IsFamilyRevoked reports whether a refresh token family is revoked, for example through its client, subject
 // or application. The same rules apply as for access tokens.
-func isFamilyRevoked(in *Input, f *state.RefreshFamily) bool {
+func IsFamilyRevoked(v *state.View, client *state.Client, f *state.RefreshFamily) bool {
 	a := f.GetAuthorization()
-	return tokens.IsRevoked(in.View, in.Tenant.GetId(), &verify.Claims{
-		Grant: f.GetId(), Root: a.GetRoot(), ClientID: a.GetClientId(), Subject: a.GetSubject(), Application: in.Client.GetApplication(),
+	return tokens.IsRevoked(v, a.GetTenant(), &verify.Claims{
+		Grant: f.GetId(), Root: a.GetRoot(), ClientID: a.GetClientId(), Subject: a.GetSubject(), Application: client.GetApplication(),
 		Head: f.GetHead(), IssuedAt: f.GetCreatedAt() / 1000,
 	})
 }

@@ -156,7 +156,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		return nil, err
 	}
 	if m.GetDisabled() {
-		out.addProblem("enabled", "enable it", "none of its tokens is accepted")
+		out.addProblem(stepEnabled, "enable it", "none of its tokens is accepted")
 		out.last().change = patch{"enabled": true}
 	}
 

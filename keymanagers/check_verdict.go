@@ -5,7 +5,10 @@ import (
 	"strings"
 )
 
-const stepVerdict = "verdict"
+const (
+	stepVerdict = "verdict"
+	stepEnabled = "enabled"
+)
 
 // conclude returns the findings behind their verdict. Each piece of advice stands only at the first step that needs it.
 func (l *life) conclude() []Finding {
@@ -47,6 +50,8 @@ func (l *life) sumUp() Finding {
 	_, needsIssuer := works[stepTrustedIssuer]
 	callers := describeCallers(works[stepAPI], works[stepUserAPI])
 	switch {
+	case slices.ContainsFunc(*l.out, func(f Finding) bool { return f.Step == stepEnabled && !f.OK }):
+		verdict.Detail = "This key manager is disabled, so none of its tokens is accepted."
 	case needsIssuer:
 		verdict.Detail = "Gateways cannot take this server's tokens as they are, but you can add it as a trusted issuer."
 	case needsProposal:

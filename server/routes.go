@@ -180,7 +180,7 @@ func (s *Services) PageDeps() pages.Deps {
 		Clients: s.Clients, Engine: s.Engine, View: s.View, Keys: s.SigningKeys, Users: s.Users,
 		Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors,
 		Browsers: &identity.Browsers{Seal: s.Sealer.Seal, Open: s.Sealer.Open}, Resets: s.resets,
-		Pending: s.Pending, Federation: s.providerLogins, Realms: s.realms,
+		Pending: s.Pending, Federation: s.providerLogins, Realms: s.realms, Revoker: s.Revoker,
 		Mail: s.Mail, LogoutTickets: &identity.LogoutTickets{Seal: s.Sealer.Seal, Open: s.Sealer.Open, Now: s.cfg.Now},
 	}
 }

@@ -113,7 +113,7 @@ func (r *Revoker) endGrant(ctx context.Context, v *state.View, client *state.Cli
 	if f.GetAuthorization().GetClientId() != client.GetId() {
 		return errOtherClient
 	}
-	_, err = r.endFamily(ctx, f)
+	_, err = r.EndFamily(ctx, f)
 	return err
 }
 
@@ -127,8 +127,8 @@ func (r *Revoker) FindFamily(v *state.View, tenant, token string) (*state.Refres
 	return v.RefreshFamily(tenant, id)
 }
 
-// endFamily deletes a grant's refresh token record and revokes all tokens of the grant (RFC 7009 §2.1).
-func (r *Revoker) endFamily(ctx context.Context, f *state.RefreshFamily) (Revoked, error) {
+// EndFamily deletes a grant's refresh token record and revokes all tokens of the grant (RFC 7009 §2.1).
+func (r *Revoker) EndFamily(ctx context.Context, f *state.RefreshFamily) (Revoked, error) {
 	a := f.GetAuthorization()
 	c := &command.EndGrant{Tenant: a.GetTenant(), ClientId: a.GetClientId(), Grant: f.GetId()}
 	result, err := r.propose(ctx, c)
@@ -200,7 +200,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		if f == nil {
 			return Revoked{}, oauth.InvalidRequest.With("the refresh token is unknown here, or its grant has ended, so there is nothing to revoke").WithField("token")
 		}
-		return r.endFamily(ctx, f)
+		return r.EndFamily(ctx, f)
 	}
 
 	found, err := r.findRevocable(v, tenant, target)

@@ -69,6 +69,7 @@ type (
 		PasswordChanged   instant
 		Email             emailLine
 		Sessions          accountList[sessionLine]
+		Grants            accountList[grantLine]
 		Consents          accountList[consentLine]
 		Agents            accountList[agentLine]
 		Authenticator     *factorLine
@@ -225,7 +226,7 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 		m.Portal = x.tenantPath("/portal")
 	}
 	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),
-		x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
+		x.listGrants(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
 	if err != nil {
 		return err
 	}
@@ -315,15 +316,25 @@ func (x *pageRequest) listFactors(m *accountPage, user *state.User) error {
 // redirectToAccount redirects to the account page with a success message.
 func (x *pageRequest) redirectToAccount() error { return x.redirectToPage(AccountPath + "?done=yes") }
 
-// endSessions handles POST /account/sessions. It ends the session in the "end" field or, with others=yes, all
-// other sessions of the user.
+// endSessions handles POST /account/sessions. It ends the session in the "end" field, the device or offline grant in
+// "grant" or, with others=yes, all of the user's but this session and its grants.
 func (p *pages) endSessions(x *pageRequest, login authorize.CurrentLogin) error {
 	if x.form.Get("others") != "" {
 		if err := p.Sessions.EndOthers(x.ctx, x.view, login.User, login.Session.GetId()); err != nil {
 			return err
 		}
+		if err := x.endOtherGrants(login); err != nil {
+			return err
+		}
+		return x.redirectToPage(AccountPath + "?done=others")
+	}
+	if id := x.form.Get("grant"); id != "" {
+		if err := x.endOwnGrant(login.User, id); err != nil {
+			return err
+		}
 		return x.redirectToAccount()
 	}
+
 	sid := x.form.Get("end")
 	if sid == login.Session.GetId() {
 		return x.signOut(login.Session, logoutPlan{})

@@ -154,7 +154,8 @@ func (p *pages) consumeSAML(x *pageRequest) error {
 // cookie that held the login state, which is now deleted.
 func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalLogin, err error) error {
 	denied, repeats := errors.Is(err, federation.ErrDenied), errors.Is(err, federation.ErrRepeat)
-	if err != nil && !denied && !repeats {
+	isDown := errors.Is(err, oauth.TemporarilyUnavailable) && a != nil && a.Link == ""
+	if err != nil && !denied && !repeats && !isDown {
 		return err
 	}
 
@@ -179,6 +180,9 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	}
 	if denied {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.denied")
+	}
+	if isDown {
+		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unavailable")
 	}
 
 	user, login, err := x.p.Federation.Admit(x.ctx, x.view, a)

@@ -64,6 +64,7 @@ type Deps struct {
 	Engine     *authorize.Engine
 	View       state.ViewFunc
 	Keys       *tokens.SigningKeys
+	Revoker    *tokens.Revoker
 	Users      *identity.Users
 	Sessions   *identity.Sessions
 	Consents   *identity.Consents
@@ -86,7 +87,7 @@ type pages struct {
 
 // Routes validates d and returns the routes of all pages.
 func Routes(d Deps) ([]httpapi.Route, error) {
-	if validation.AnyNil(d.Clients, d.Engine, d.View, d.Keys, d.Users, d.Sessions, d.Consents, d.Browsers,
+	if validation.AnyNil(d.Clients, d.Engine, d.View, d.Keys, d.Revoker, d.Users, d.Sessions, d.Consents, d.Browsers,
 		d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
 		return nil, errors.New("pages: every field of Deps is required")
 	}

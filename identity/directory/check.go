@@ -286,6 +286,9 @@ func explainRefusal(err error) (detail, fix string) {
 	if ldap.IsErrorAnyOf(err, ldap.LDAPResultStrongAuthRequired, ldap.LDAPResultConfidentialityRequired) {
 		return "the directory accepts passwords only over TLS", "use ldaps:// in urls, or set start_tls"
 	}
+	if isServerFailure(bindErr.error) {
+		return "no answer in time from the directory, which has taken the connection", "look at the directory's load and its log"
+	}
 	for _, r := range adReasons {
 		if strings.Contains(bindErr.Error(), r.code) {
 			return fmt.Sprintf("the directory refuses bind_dn: %s", r.text), "set bind_dn and bind_password to an account that may read the users"

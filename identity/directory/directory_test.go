@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -232,6 +233,24 @@ func TestCallsToHostileServerReturnInTime(t *testing.T) {
 			serving.Wait()
 		})
 	}
+}
+
+func TestCheckDoesNotBlameThePasswordForASilentServer(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0") // the kernel takes connections, and nobody reads them
+	require.NoError(t, err)
+	defer func() { _ = ln.Close() }()
+	d, err := directory.New(directory.Config{
+		URLs: []string{"ldap://" + ln.Addr().String()}, UserBase: testpeer.BaseDN, Dial: dial, Timeout: 200 * time.Millisecond,
+		BindDN: "cn=reader", BindPassword: testPassword,
+	})
+	require.NoError(t, err)
+	defer d.Close()
+
+	report := fmt.Sprint(d.Check(t.Context(), ""))
+
+	assert.Contains(t, report, "no answer in time")
+	assert.NotContains(t, report, "bind_dn")
 }
 
 func writeForever(c net.Conn) {

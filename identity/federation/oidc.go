@@ -185,6 +185,8 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 		return &ExternalLogin{Provider: p, Flow: k.Flow}, ErrRepeat
 	case a.Error == string(oauth.AccessDenied) || a.Error == string(oauth.LoginRequired):
 		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, ErrDenied
+	case a.Error == string(oauth.TemporarilyUnavailable) || a.Error == string(oauth.ServerError):
+		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, l.unavailableError(p, fmt.Errorf("it answers %q", a.Error))
 	case a.Error != "" || a.Code == "":
 		return nil, l.rejectResponse(p, fmt.Errorf("it answers %.100q", a.Error))
 	}
@@ -192,6 +194,9 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	issued, err := l.redeemCode(ctx, v, p, d, k, a.Code)
 	if k.Offline && issued != nil && issued.refusesRequest() && issued.Error != string(oauth.InvalidGrant) {
 		return &ExternalLogin{Provider: p, Flow: k.Flow}, ErrRepeat
+	}
+	if errors.Is(err, errNoAnswer) {
+		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, l.unavailableError(p, err)
 	}
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
@@ -240,6 +245,9 @@ type tokenResponse struct {
 	hasRoles bool // in its ID token; set at a login
 }
 
+// errNoAnswer means that a provider has failed, and has not refused anything.
+var errNoAnswer = errors.New("call its token endpoint")
+
 // redeemCode exchanges an authorization code at the provider's token endpoint.
 func (l *Broker) redeemCode(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, k *loginState, code string,
@@ -253,6 +261,9 @@ func (l *Broker) redeemCode(
 	got, err := l.requestTokens(ctx, v, p, d, form)
 	if err != nil {
 		return nil, err
+	}
+	if got.status >= http.StatusInternalServerError || got.status == http.StatusTooManyRequests {
+		return got, fmt.Errorf("%w: it answers %d", errNoAnswer, got.status)
 	}
 	if got.status != http.StatusOK || got.ID == "" {
 		return got, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI",
@@ -294,8 +305,11 @@ func (l *Broker) requestTokens(
 
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
 	resp, err := l.call(ctx, p, req)
-	if err != nil {
+	if errors.Is(err, outbound.ErrTooLarge) {
 		return nil, fmt.Errorf("call its token endpoint: %w", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	got := tokenResponse{endpoint: d.Token, status: resp.Status}
 	_ = json.Unmarshal(resp.Body, &got) // the caller misses what it needs

@@ -24,6 +24,17 @@ func TestCheckBeginsWithAVerdictAndRepeatsNoHint(t *testing.T) {
 	assert.Contains(t, got.err, "limitations, which keep no token from working: registration")
 }
 
+func TestCheckOfADisabledKeyManagerPromisesNoCall(t *testing.T) {
+	t.Parallel()
+	f, _ := newShapeFixture(t, tokenShape{jwt: `"iss":ISS,"iat":IAT,"exp":EXP,"client_id":"shop","scope":"read","aud":"https://a.example"`})
+	f.Expect(200, "PATCH", corpManager, object{"enabled": false})
+
+	verdict := f.check(nil)["verdict"]
+
+	assert.False(t, verdict.OK)
+	assert.Equal(t, "This key manager is disabled, so none of its tokens is accepted.", verdict.Detail)
+}
+
 func TestIntrospectionOfKeyraftsOwnTokenProvesNothing(t *testing.T) {
 	t.Parallel()
 	f, _ := newShapeFixture(t, tokenShape{answer: `"client_id":"shop","iat":IAT,"exp":EXP,"scope":"read","aud":"https://orders.example"`})

@@ -56,12 +56,13 @@ for (const { way, ...options } of withoutScript) {
       assert.equal(await weather.active(tablet.tokens.access_token), true)
       assert.ok((await weather.refresh(desk.tokens)).access_token)
 
+      await desk.window.getByRole('button', { name: /^Sign out: Weather/ }).waitFor()
       await press(desk.window, 'Sign out everywhere else')
-      await desk.window.getByText('Your changes are saved.').waitFor()
+      await desk.window.getByText('You are signed out everywhere else.').waitFor()
       assert.equal(await desk.window.getByRole('button', { name: /^Sign out: / }).count(), 1)
       await tablet.window.goto(weather.start({ prompt: 'none' }))
       await refusedWith(tablet.window, 'login_required')
-      assert.ok((await weather.refresh(tablet.tokens)).access_token) // offline_access outlives the session
+      await refused(weather, tablet.tokens) // although it has offline_access
       assert.ok((await weather.refresh(desk.tokens)).error === undefined)
     })
 

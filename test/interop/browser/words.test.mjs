@@ -141,7 +141,7 @@ test('a device, the second step, the account and the logout by keyboard alone', 
   await window.goto(`${app.metadata.issuer}/account`)
   await tabTo(window, 'Sign out everywhere else')
   await enterKey(window)
-  await window.getByText('Your changes are saved.').waitFor()
+  await window.getByText('You are signed out everywhere else.').waitFor()
   await tabTo(window, 'Revoke access: Television')
   await enterKey(window)
   await window.getByText('There are none.').waitFor()
