@@ -520,6 +520,7 @@ components:
         user_store: {$ref: 'common.yaml#/x-properties/read-only'}
         scim_source: {$ref: 'common.yaml#/x-properties/read-only'}
         provider_roles: {$ref: 'common.yaml#/x-properties/read-only'}
+        lapsed_roles: {$ref: 'common.yaml#/x-properties/read-only'}
         locked_until: {$ref: 'common.yaml#/x-properties/read-only'}
         created_at: {$ref: 'common.yaml#/x-properties/read-only'}
         updated_at: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -540,6 +541,7 @@ components:
         warnings: {type: array, items: {type: string}, description: 'Data that applications will reject or never see, such as an unverified email address or an unregistered group'}
         user_store: {type: string, description: The user's directory or realm. Omitted for users in the built-in store}
         scim_source: {type: string, description: The SCIM source that manages the user}
+        lapsed_roles: {type: array, items: {type: string}, description: 'The entries in `roles` that give nothing, because their provider or directory is disabled, or no longer maps them'}
         provider_roles:
           type: array
           items: {type: string}
@@ -600,7 +602,7 @@ components:
       required: [id, kind, created_at]
       properties:
         id: {type: string}
-        kind: {type: string, enum: [totp, passkey, recovery]}
+        kind: {type: string, enum: [totp, passkey, recovery, external]}
         name: {type: string, description: The name that the user chose}
         created_at: {type: integer, format: int64, description: 'In seconds since 1970, like `used_at`'}
         used_at: {type: integer, format: int64}

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -76,7 +77,7 @@ func (r *request) readAgentBody() (*agentBody, access.Document, error) {
 	for _, name := range httpapi.MemberNames(agentMembers{}) {
 		delete(patch, name)
 	}
-	body.Author.Name = r.caller.ID
+	body.Author.Name = audit.ActorOf(r.ctx)
 	return body, patch, body.readSecretChange()
 }
 

@@ -46,7 +46,7 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 	}
 
 	deadline := time.Now().Add(min(wait, maxFeedWait))
-	checkAccess := a.watchAccess(r)
+	checkAccess := a.watchAccess(r, state.Local)
 	for {
 		p, err := audit.ReadFeed(r.view, q)
 		if err != nil {

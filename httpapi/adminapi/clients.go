@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -52,7 +53,7 @@ func (a *api) importClient(r *request, reg *clients.Registration, secret clients
 		return nil, err // required even for an application's client, whose developers have fewer rights
 	}
 
-	reg.Author.Name = r.caller.ID
+	reg.Author.Name = audit.ActorOf(r.ctx)
 	reg.Author.MayChooseURL = true
 	client, err := a.Clients.ImportClient(r.ctx, r.view, r.tenant, reg, secret)
 	if errors.Is(err, command.Exists) {
@@ -155,7 +156,7 @@ func (a *api) putClient(r *request) error {
 	if err != nil {
 		return err
 	}
-	reg.Author.Name = r.caller.ID
+	reg.Author.Name = audit.ActorOf(r.ctx)
 	return a.changeClient(r, func(c *clients.Registered, expect uint64) (*clients.Registered, error) {
 		return a.Clients.Update(r.ctx, r.view, r.tenant, c.ClientID, reg, expect)
 	})
@@ -192,7 +193,7 @@ func (r *request) patchedClient(old *clients.Registration, patch map[string]json
 	}
 	*into = body.Registration
 	into.ChooseMethodBy(patch)
-	into.Author.Name = r.caller.ID
+	into.Author.Name = audit.ActorOf(r.ctx)
 	return into.ApproveBy(patch)
 }
 

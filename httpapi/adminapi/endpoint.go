@@ -220,10 +220,10 @@ func (a *api) recheckInView(r *request) (err error) {
 
 // watchAccess returns a function that fails once the caller has lost its access, by this node's state. It is cheap enough
 // for each part of a stream, and works after the handler has returned. It is not safe for concurrent use.
-func (a *api) watchAccess(r *request) func() error {
+func (a *api) watchAccess(r *request, read state.Freshness) func() error {
 	own, ctx, at := *r, context.WithoutCancel(r.ctx), a.Now()
 	return func() error {
-		v, err := a.View(ctx, state.Local)
+		v, err := a.View(ctx, read)
 		if err != nil || v.Applied() == own.view.Applied() && a.Now().Sub(at) < time.Second { // tokens also expire
 			return err
 		}

@@ -70,7 +70,7 @@ func (a *api) clusterMetrics(r *request) error {
 		}
 		events = n
 	}
-	checkAccess := a.watchAccess(r)
+	checkAccess := a.watchAccess(r, state.Stale) // operators need it most when there is no leader
 	return a.streamMetrics(r, events, a.watchSlots, func(*state.View) bool { return checkAccess() == nil })
 }
 

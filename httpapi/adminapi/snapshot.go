@@ -103,7 +103,7 @@ var errEmptyStream = errors.New("there is nothing to write")
 
 // streamDownload is streamResponse for a body that its caller can draw out. It ends with the caller's access.
 func (a *api) streamDownload(r *request, write func(ctx context.Context, to io.Writer) error) error {
-	checkAccess := a.watchAccess(r)
+	checkAccess := a.watchAccess(r, state.Local)
 	r.beforePart = func() error {
 		_ = r.SetWriteDeadline(time.Now().Add(stallTimeout))
 		return checkAccess()
@@ -213,7 +213,7 @@ func (a *api) openUpload(r *request) (*upload, error) {
 		return nil, err
 	}
 	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
-	checkLocally := a.watchAccess(r)
+	checkLocally := a.watchAccess(r, state.Local)
 	recheck := func(isLast bool) error {
 		if isLast { // this node may lag
 			return a.recheckAccess(r)

@@ -63,6 +63,8 @@ type user struct {
 	SCIMSource  string `json:"scim_source,omitempty"`
 	// ProviderRoles are the user's roles that come only from an identity provider.
 	ProviderRoles []string `json:"provider_roles,omitempty"`
+	// LapsedRoles are those that her provider or directory gave at her last login, and gives no longer.
+	LapsedRoles []string `json:"lapsed_roles,omitempty"`
 	// Warnings describes data that applications will reject or never see.
 	Warnings    []string `json:"warnings,omitempty"`
 	CreatedAt   int64    `json:"created_at"` // Unix seconds, like UpdatedAt
@@ -82,7 +84,8 @@ func (a *api) userOf(r *request, u *state.User) *user {
 		OldHash: a.Users.HasOldHash(u), UserStore: store, SCIMSource: u.GetScim().GetSource(),
 		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()),
 			func(role string) bool { return slices.Contains(u.GetMappedRoles(), role) }),
-		CreatedAt: u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
+		LapsedRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()), func(role string) bool { return r.view.HoldsRole(u, role) }),
+		CreatedAt:   u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
 	}
 }
 

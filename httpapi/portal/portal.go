@@ -87,7 +87,7 @@ func (p *Portal) Routes() []httpapi.Route {
 		route("GET", "/login", httpapi.Page, state.Linearizable, p.handleLogin),
 		route("GET", "/callback", httpapi.Page, state.Linearizable, p.handleCallback),
 		route("GET", "/cli-login", httpapi.Admin, state.Linearizable, p.describeCLILogin),
-		route("GET", "/session", httpapi.Admin, state.Linearizable, p.getSession),
+		route("GET", "/session", httpapi.Admin, state.Stale, p.getSession),
 		route("POST", "/session", httpapi.Admin, state.Linearizable, p.renewSession),
 		route("POST", "/session/token", httpapi.Admin, state.Linearizable, p.signInWithToken),
 		route("POST", "/session/end", httpapi.Admin, state.Linearizable, p.endSession),

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -178,6 +179,11 @@ func (p *Portal) getSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if !isPortalRequest(c) {
 		return errNotPortal
 	}
+	// Without a leader, the node's own state must do, so that the page of the cluster opens. The answer gives no access.
+	if current, err := access.AwaitView(httpapi.Context(c), p.View, state.Linearizable); err == nil {
+		v = current
+	}
+
 	s, err := p.sessionOf(c, v)
 	if err != nil {
 		return err

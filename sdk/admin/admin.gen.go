@@ -6255,8 +6255,11 @@ type User struct {
 	HasPassword bool     `json:"has_password"`
 
 	// ID The user's permanent ID, which is the public subject in tokens
-	ID     string `json:"id"`
-	Locale string `json:"locale,omitzero"`
+	ID string `json:"id"`
+
+	// LapsedRoles The entries in `roles` that give nothing, because their provider or directory is disabled, or no longer maps them
+	LapsedRoles []string `json:"lapsed_roles,omitzero"`
+	Locale      string   `json:"locale,omitzero"`
 
 	// LockedUntil End of the lockout after wrong passwords, in seconds since 1970. Omitted if the account is not locked
 	LockedUntil *int64 `json:"locked_until,omitzero"`
@@ -6348,7 +6351,10 @@ type UserProfile struct {
 		// TotpSecret The base32 secret of an authenticator app that uses SHA-1, 6 digits and 30 seconds
 		TotpSecret string `json:"totp_secret,omitzero"`
 	} `json:"imported,omitzero"`
-	Locale string `json:"locale,omitzero"`
+
+	// LapsedRoles Read-only. An update may repeat the value that a GET returns
+	LapsedRoles any    `json:"lapsed_roles,omitzero"`
+	Locale      string `json:"locale,omitzero"`
 
 	// LockedUntil Read-only. An update may repeat the value that a GET returns
 	LockedUntil any `json:"locked_until,omitzero"`

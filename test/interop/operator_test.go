@@ -32,3 +32,17 @@ func TestPortalStory(t *testing.T) {
 		"KEYRAFT_PARTNER=" + partner.URL, "KEYRAFT_PARTNER_TOKEN=" + partner.AdminToken,
 	}, "story.mjs")
 }
+
+// TestClusterPageWithoutQuorum kills two of three nodes while the portal's cluster page is open on the third.
+func TestClusterPageWithoutQuorum(t *testing.T) {
+	testsuite.Join(t, "browser-setups")
+	requirePrograms(t, "node", chromium())
+	requireNodeModules(t, "browser")
+	c := startThreeNodes(t)
+	c.ExpectExit(c.Nodes[1].Proc)
+	c.ExpectExit(c.Nodes[2].Proc)
+	runNode(t, "browser", []string{
+		"KEYRAFT_ADDR=" + c.Nodes[0].Base, "KEYRAFT_TOKEN=" + c.Admin,
+		"KEYRAFT_OTHERS=" + strconv.Itoa(c.Nodes[1].Proc.PID()) + " " + strconv.Itoa(c.Nodes[2].Proc.PID()),
+	}, "no-quorum.mjs")
+}

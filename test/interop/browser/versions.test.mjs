@@ -38,7 +38,7 @@ test('drafts and versions', async (t) => {
     assert.deepEqual(await ada.main.locator('del, ins').allInnerTexts(), ['http://one.internal', 'http://two.internal'])
     await ada.picture('versions-01-draft')
     await ada.button('Confirm')
-    await ada.confirm('Save and lock them out') // a new backend may hit the subscriber
+    await ada.confirm('Save anyway') // a new backend may hit the subscriber
     await confirmed()
     assert.equal((await admin('GET', '/apis/maps')).backend, 'http://two.internal')
   })
@@ -72,7 +72,7 @@ test('drafts and versions', async (t) => {
     await question.getByText('demo · maps: the API ends at its sunset').waitFor()
     await pia.picture('versions-05-losses')
     assert.equal((await admin('GET', '/apis/maps')).deprecated, undefined)
-    await question.getByRole('button', { name: 'Save and lock them out' }).click()
+    await question.getByRole('button', { name: /^End access on .*2099/ }).click()
     await pia.main.getByText(/It refuses every call from .*2099/).waitFor()
 
     await ada.go('/catalogue?api=maps', 'maps')

@@ -1,1 +1,1 @@
-import{t}from"./decisions.js";import{$ as e,Vt as n,mr as r}from"./index.js";var i=r(),a=()=>{let r=n();return i.jsx(e,{title:r(`subs.title`),intro:r(`subs.intro`),children:i.jsx(t,{})})};export{a as default};
+import{t}from"./decisions.js";import{Ht as e,et as n,hr as r}from"./index.js";var i=r(),a=()=>{let r=e();return i.jsx(n,{title:r(`subs.title`),intro:r(`subs.intro`),children:i.jsx(t,{})})};export{a as default};

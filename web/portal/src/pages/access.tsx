@@ -206,6 +206,7 @@ const OneRole = ({ id }: { id: string }) => {
             title={r.name}
             text={`${t('access.delete_role')} ${t('access.tokens_end')}`}
             force={t('access.delete_role_used')}
+            holders={{ role: r.name }}
             changes={lists}
             act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, query: { force } })}
           />
@@ -243,6 +244,7 @@ const OneGroup = ({ id }: { id: string }) => {
         <Delete
           back={back}
           title={g.name}
+          holders={{ group: g.name }}
           text={`${t('access.delete_group')} ${t('access.tokens_end')}`}
           changes={lists}
           act={(query) => call('delete', '/admin/v1/groups/{id}', { path, query })}

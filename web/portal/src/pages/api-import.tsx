@@ -3,7 +3,7 @@ import { useState } from 'react'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { AccessChanges } from '../parts/access-changes'
+import { AccessChanges, askAboutLosses } from '../parts/access-changes'
 import { useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
@@ -11,7 +11,6 @@ import { Rows } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { Page, Section } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
-import { ask } from '../parts/question'
 import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 import { apiList } from './api-access'
@@ -37,6 +36,7 @@ export const APIImport = () => {
     name: query.get('name') ?? '',
     succeeds: '',
     context: '',
+    backend: '',
     audience: [] as string[],
     schemes: [] as string[],
     key_managers: [] as string[],
@@ -50,6 +50,7 @@ export const APIImport = () => {
     const body: Import = {
       ...form.values,
       owner,
+      backend: form.values.backend.trim() || undefined,
       schemes: Object.fromEntries(form.values.schemes.map(schemeOf)),
       document: await source.text(),
     }
@@ -58,9 +59,7 @@ export const APIImport = () => {
   const save = useAct(
     (body: Import) => {
       const changes = preview.data?.report.access_changes
-      const before = async () =>
-        changes?.needs_confirmation &&
-        ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
+      const before = async () => changes?.needs_confirmation && askAboutLosses(t, changes)
       return call('post', '/admin/v1/api-imports', { body, before })
     },
     ['apis', 'scopes', 'roles', 'subscriptions'],
@@ -87,6 +86,7 @@ export const APIImport = () => {
             <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
             <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
           </SimpleGrid>
+          <TextInput label={t('apis.backend_url')} description={t('import.backend_help')} {...form.text('backend')} />
           <Picker of="apis" label={t('apis.succeeds')} description={t('apis.succeeds_help')} {...form.pick('succeeds')} />
           <TagsInput label={t('apis.audience')} placeholder="https://api.example.com/orders" {...form.pick('audience')} />
           <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />

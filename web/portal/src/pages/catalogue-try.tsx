@@ -11,6 +11,7 @@ import { builtIn } from '../parts/mapping'
 import { nameOf, type Operation, type Parameter } from '../parts/openapi'
 import { Copyable, Loading } from '../parts/parts'
 import { anyPath, firstToTry } from '../parts/request'
+import { useResultOf } from '../parts/result'
 import { SessionContext } from '../parts/session'
 import { exampleBody, fieldsOf, indent, keyOf, rest, sendTrial, urlOf, type Answer } from '../parts/trial'
 import { WaysIn } from '../parts/ways-in'
@@ -144,6 +145,7 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
       return sendTrial({ method, url: url!, headers, body: type && text ? { type, text } : undefined }).catch(() => null)
     },
   })
+  useResultOf(send, credential?.key, method, values, text)
 
   const inputs = (of: Parameter[]) =>
     of.length > 0 && (

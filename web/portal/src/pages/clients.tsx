@@ -29,13 +29,24 @@ import { moment, useText } from '../text/text'
 const lists = ['clients'] as const
 const back: Back = { to: '/clients', label: 'clients.title' }
 
+const deviceGrant = 'urn:ietf:params:oauth:grant-type:device_code'
+const usualGrants = [
+  'client_credentials',
+  'authorization_code',
+  'refresh_token',
+  deviceGrant,
+  'urn:ietf:params:oauth:grant-type:token-exchange',
+]
+
 // The kind of client determines its authentication method and its grants (RFC 6749 §2.1). Without a method, it has a secret.
 const kinds = {
   service: { grant_types: ['client_credentials'] },
   web: { grant_types: ['authorization_code', 'refresh_token'] },
   spa: { grant_types: ['authorization_code', 'refresh_token'], token_endpoint_auth_method: 'none' },
+  device: { grant_types: [deviceGrant, 'refresh_token'], token_endpoint_auth_method: 'none' },
 } as const
 type Kind = keyof typeof kinds
+const redirects = (kind: Kind) => kinds[kind].grant_types[0] === 'authorization_code'
 
 const Clients = () => (
   <Routes>
@@ -81,7 +92,7 @@ const registration = (v: typeof nothing) => ({
   client_id: v.client_id || undefined,
   client_name: v.client_name || undefined,
   scope: v.scope.trim() || undefined,
-  redirect_uris: v.kind === 'service' ? undefined : written(v.redirect_uris),
+  redirect_uris: redirects(v.kind) ? written(v.redirect_uris) : undefined,
   ...kinds[v.kind],
   grant_types: [...kinds[v.kind].grant_types],
 })
@@ -117,9 +128,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           />
           <TextInput label={t('common.name')} {...form.text('client_name')} />
           <TextInput label={t('clients.id')} description={t('clients.id_help')} {...form.text('client_id')} />
-          {v.kind !== 'service' && (
-            <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />
-          )}
+          {redirects(v.kind) && <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />}
           <ScopesPicker label={t('clients.scope')} description={t('clients.scope_help')} {...form.pick('scope')} />
           <Warnings of={form.warnings} />
           <Submit label={t('common.create')} />
@@ -226,7 +235,7 @@ const One = ({ id }: { id: string }) => {
           content: (
             <>
               {!byDocument && <ClientClaims now={c} />}
-              <TokenPreview id={id} />
+              <TokenPreview id={id} settings={c} />
             </>
           ),
         },
@@ -308,6 +317,7 @@ const forExamples = (c: Client) => ({
 
 const settingsOf = (c: Client) => ({
   client_name: c.client_name ?? '',
+  grant_types: c.grant_types ?? [],
   redirect_uris: c.redirect_uris ?? [],
   allowed_origins: c.allowed_origins ?? [],
   scope: c.scope ?? '',
@@ -324,6 +334,8 @@ const settingsOf = (c: Client) => ({
 })
 const patch = (v: ReturnType<typeof settingsOf>) => ({
   client_name: v.client_name || null,
+  grant_types: v.grant_types,
+  response_types: v.grant_types.includes('authorization_code') ? ['code'] : [],
   redirect_uris: written(v.redirect_uris),
   allowed_origins: v.allowed_origins.length ? v.allowed_origins : null,
   scope: v.scope.trim() || null,
@@ -371,6 +383,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
             {...form.text('id_token_claims')}
           />
         </SimpleGrid>
+        <TagsInput label={t('clients.grants')} data={usualGrants} {...form.pick('grant_types')} />
         {(now.token_reuse || now.grant_types?.includes('client_credentials')) && (
           <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} {...form.flag('token_reuse')} />
         )}

@@ -112,6 +112,7 @@ const Cluster = () => {
   )
   const s = status.data
   const nodes = members.data?.items ?? []
+  const backups = figures.at(-1)?.backups ?? []
   const voters = nodes.filter((n) => n.suffrage === 'voter')
   /** cost describes how removing a member affects the majority that writes require. */
   const cost = (id: string) => {
@@ -137,8 +138,8 @@ const Cluster = () => {
       <SimpleGrid cols={{ base: 2, md: 4 }}>
         <ClusterHealth status={s} isSilent={from === 'nowhere'} />
         <Reserve status={s} />
-        <GatewayHealth />
-        <LastBackup of={s.last_backup} />
+        <GatewayHealth isLed={Boolean(s.leader_id)} />
+        <LastBackup stored={s.last_backup?.taken_at} all={backups} />
       </SimpleGrid>
       <Live all={figures} />
       <Failure error={promote.error ?? transfer.error} />
@@ -233,8 +234,8 @@ const Cluster = () => {
           },
         ]}
       />
-      <SlowestGateways />
-      <Backups last={s.last_backup} all={figures.at(-1)?.backups ?? []} />
+      {s.leader_id && <SlowestGateways />}
+      <Backups last={s.last_backup} all={backups} />
       <Keys />
       <AdminTokens />
       <Join opened={joining} onClose={() => setJoining(false)} />
@@ -252,11 +253,13 @@ const Reserve = ({ status: s }: { status: components['schemas']['Status'] }) => 
   return <Figure name={t('cluster.spare')} value={value} tone={spare !== undefined && spare < 1 ? 'yellow' : undefined} note={note} />
 }
 
-const LastBackup = ({ of }: { of?: components['schemas']['StoredBackup'] }) => {
+/** LastBackup counts the stored backups, and the downloads that the nodes still remember. */
+const LastBackup = ({ stored = 0, all }: { stored?: number; all: Backup[] }) => {
   const t = useText()
-  if (!of) return <Figure name={t('cluster.backup_age')} value={t('cluster.none')} tone="yellow" />
-  const age = span(t, Math.max(1000, Date.now() - of.taken_at * 1000))
-  return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, of.taken_at)} />
+  const at = Math.max(stored, ...all.filter((b) => b.kind === 'save' && b.state === 'done').map((b) => b.began_at))
+  if (!at) return <Figure name={t('cluster.backup_age')} value={t('cluster.none')} tone="yellow" />
+  const age = span(t, Math.max(1000, Date.now() - at * 1000))
+  return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, at)} />
 }
 
 const gibibytes = (language: string, bytes: number) =>

@@ -1,7 +1,7 @@
 import { Alert, Group, SimpleGrid, Stack, Text, Textarea } from '@mantine/core'
 import { useState } from 'react'
 import { WouldPass } from '../parts/carried'
-import { bytes, partsOf } from '../parts/jwt'
+import { bare, bytes, partsOf } from '../parts/jwt'
 import { Copyable, Page } from '../parts/parts'
 import { moment, span, useText } from '../text/text'
 
@@ -17,7 +17,8 @@ const endOf = (token: string) => {
 
 const Decode = () => {
   const t = useText()
-  const [token, setToken] = useState('')
+  const [pasted, setPasted] = useState('')
+  const token = bare(pasted)
   const read = partsOf(token)
   const exp = Number(read?.payload.exp ?? 0)
   const left = exp * 1000 - Date.now()
@@ -28,13 +29,13 @@ const Decode = () => {
         autosize
         minRows={4}
         spellCheck={false}
-        value={token}
-        onChange={(e) => setToken(e.currentTarget.value)}
+        value={pasted}
+        onChange={(e) => setPasted(e.currentTarget.value)}
         styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
       />
       {(read || token.startsWith('kr1_')) && (
         <Group>
-          <WouldPass token={token.trim()} />
+          <WouldPass token={token} />
         </Group>
       )}
       {token.startsWith('kr1_') && <Alert variant="light">{t('decode.opaque', { time: moment(t, endOf(token)) })}</Alert>}

@@ -6,9 +6,11 @@ import { call } from '../api/client'
 import { useAct } from '../parts/act'
 import { useCarried } from '../parts/carried'
 import { methods, useForm } from '../parts/form'
+import { bare } from '../parts/jwt'
 import { Page, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { Ref } from '../parts/record'
+import { useResultOf } from '../parts/result'
 import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
@@ -35,7 +37,7 @@ const Explain = () => {
     () =>
       call('post', '/admin/v1/explain', {
         body: {
-          token: v.token.trim(),
+          token: bare(v.token),
           api: v.api || undefined,
           address: v.address || undefined,
           ...(v.url && { method: v.method, url: v.url }),
@@ -44,6 +46,7 @@ const Explain = () => {
       }),
     [],
   )
+  useResultOf(ask, v)
   const answer = ask.data
   return (
     <Page title={t('explain.title')} intro={t('explain.intro')}>
@@ -59,7 +62,7 @@ const Explain = () => {
           />
           <NativeSelect label={t('apis.method')} description={t('explain.method_help')} data={methods} {...form.text('method')} />
           <TextInput label={t('apis.path')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
-          {v.token.trim().startsWith('krk1_') && (
+          {bare(v.token).startsWith('krk1_') && (
             <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />
           )}
         </SimpleGrid>

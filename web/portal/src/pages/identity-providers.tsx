@@ -6,6 +6,7 @@ import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { BinLink } from '../parts/bin'
 import { Check } from '../parts/check'
+import { useOwnServer } from '../parts/examples'
 import { useEdit } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
 import { boundOf, boundToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
@@ -173,7 +174,11 @@ const OneProvider = ({ id }: { id: string }) => {
         },
       ]}
     >
-      <Check intro={t('providers.check_help')} act={() => call('post', '/admin/v1/identity-providers/{id}/check', { path })} />
+      <Check
+        of={p.enabled}
+        intro={t('providers.check_help')}
+        act={() => call('post', '/admin/v1/identity-providers/{id}/check', { path })}
+      />
     </RecordPage>
   )
 }
@@ -206,6 +211,8 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     link_email: now.link_email ?? false,
     trust_auth_time: now.trust_auth_time ?? false,
     keep_accounts: false,
+    subject_claim: now.subject_claim ?? '',
+    scope: now.scope ?? '',
     roles_claim: now.roles_claim ?? '',
     role_mapping: now.role_mapping ?? [],
     roles_by_name: now.roles_by_name ?? false,
@@ -214,6 +221,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   }))
   const v = form.values
   const saml = v.kind === 'saml'
+  const issuer = useOwnServer()?.issuer
   const path = { id: idOf(v.name) }
   const bodyOf = (v: typeof form.values) => ({
     kind: v.kind,
@@ -230,6 +238,8 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }),
     ...(v.roles_claim && { roles_claim: v.roles_claim }),
+    ...(v.subject_claim && { subject_claim: v.subject_claim }),
+    ...(!saml && v.scope && { scope: v.scope }),
     ...(v.issuer && { issuer: v.issuer }),
     ...tlsOf(v),
     ...(saml
@@ -270,7 +280,10 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
                 {...form.text('client_secret')}
               />
             )}
+            {!saml && <TextInput label={t('clients.scope')} placeholder="openid profile email" {...form.text('scope')} />}
+            <TextInput label={t('providers.subject_claim')} placeholder={saml ? 'NameID' : 'sub'} {...form.text('subject_claim')} />
           </SimpleGrid>
+          {!saml && v.name && issuer && <Copyable label={t('providers.redirect_uri')} value={`${issuer}/login/callback/${v.name}`} />}
           {!saml && (
             <PemInput
               label={t('providers.private_key')}
@@ -317,7 +330,9 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
           <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
           <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
           <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
-          {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
+          {exists && (v.issuer !== now.issuer || v.subject_claim !== form.base.subject_claim) && (
+            <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />
+          )}
           <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
           <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
           <Checkbox label={t('providers.roles_by_name')} disabled={!v.roles_claim} {...form.flag('roles_by_name')} />
@@ -373,7 +388,11 @@ const OneService = ({ id }: { id: string }) => {
       ]}
       tabs={[settingsTab(<EditService now={s} exists />)]}
     >
-      <Check intro={t('providers.check_service_help')} act={() => call('post', '/admin/v1/service-providers/{id}/check', { path })} />
+      <Check
+        of={s.enabled}
+        intro={t('providers.check_service_help')}
+        act={() => call('post', '/admin/v1/service-providers/{id}/check', { path })}
+      />
     </RecordPage>
   )
 }

@@ -133,7 +133,7 @@ const One = ({ id }: { id: string }) => {
       ]}
       tabs={[settingsTab(<Edit now={i} exists />)]}
     >
-      <Check intro={t('issuers.check_help')} act={() => call('post', '/admin/v1/trusted-issuers/{id}/check', { path })} />
+      <Check of={i.enabled} intro={t('issuers.check_help')} act={() => call('post', '/admin/v1/trusted-issuers/{id}/check', { path })} />
     </RecordPage>
   )
 }

@@ -102,7 +102,7 @@ const One = ({ id }: { id: string }) => {
       ]}
       tabs={[settingsTab(<Edit now={r} exists />)]}
     >
-      <Check intro={t('kerberos.check_help')} act={() => call('post', '/admin/v1/kerberos-realms/{id}/check', { path })} />
+      <Check of={r.enabled} intro={t('kerberos.check_help')} act={() => call('post', '/admin/v1/kerberos-realms/{id}/check', { path })} />
     </RecordPage>
   )
 }

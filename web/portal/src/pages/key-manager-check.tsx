@@ -29,8 +29,10 @@ const outcomeOf = (s: Finding) => (s.works === 'no' && s.ok ? 'limited' : (s.wor
 
 const colours = { yes: 'green', no: 'red', limited: 'yellow', untested: 'gray' }
 
+type Props = { id: string; version: string; isNew: boolean; mayChange: boolean }
+
 /** ManagerCheck lives one key's life at a key manager, shows what that server can do, and offers to save the proposed settings. */
-export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: boolean; mayChange: boolean }) => {
+export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
   const t = useText()
   const path = { id }
   const form = useForm({
@@ -51,8 +53,8 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
   // The report may name a client that was left behind, so it must outlast a visit to another page.
   const work = useWork(
     `check of ${id}`,
-    async (body: components['schemas']['KeyManagerCheck'], tell: (steps: Finding[]) => void) => {
-      tell(await call('post', '/admin/v1/key-managers/{id}/check', { path, body }))
+    async (body: components['schemas']['KeyManagerCheck'], tell: (report: { steps: Finding[]; version: string }) => void) => {
+      tell({ version, steps: await call('post', '/admin/v1/key-managers/{id}/check', { path, body }) })
     },
     [],
   )
@@ -61,8 +63,9 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
     [],
   )
   const [address, setAddress] = useState('')
-  const verdict = work.told?.find((s) => s.step === 'verdict')
-  const steps = work.told?.filter((s) => s !== verdict) ?? []
+  const told = work.told && work.told.version === version ? work.told.steps : undefined
+  const verdict = told?.find((s) => s.step === 'verdict')
+  const steps = told?.filter((s) => s !== verdict) ?? []
   const commandOf = (s: Finding) => !s.settings && steps.find((other) => other.command === s.command) === s && s.command
   const issuer = steps.find((s) => s.step === 'trusted_issuer')
   const life = steps.filter((s) => s.works)
@@ -152,7 +155,8 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
             {verdict.detail}
           </Alert>
         )}
-        {work.told && <Steps of={steps.filter((s) => !s.works)} />}
+        {work.told && !told && <Alert role="note">{t('managers.check_outdated')}</Alert>}
+        {told && <Steps of={steps.filter((s) => !s.works)} />}
         {issuer && <Code block>{issuer.command}</Code>}
         {life.length > 0 && (
           <Rows

@@ -28,6 +28,7 @@ import { Section } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { ask } from '../parts/question'
 import { kinds } from '../parts/references'
+import { useResultOf } from '../parts/result'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { SessionContext } from '../parts/session'
 import { SigningAlgSelect } from '../parts/signing-alg'
@@ -530,10 +531,8 @@ const Developers = ({ form, exists }: { form: Input; exists?: boolean }) => {
     () => call('post', '/admin/v1/key-managers/{id}/permissions/preview', { path: { id: idOf(name) }, body: permissions }),
     [],
   )
-  const permit = (part: Partial<typeof permissions>) => {
-    preview.reset()
-    form.set('permissions', { ...permissions, ...part })
-  }
+  useResultOf(preview, permissions)
+  const permit = (part: Partial<typeof permissions>) => form.set('permissions', { ...permissions, ...part })
   const kinds = (['public', 'allow', 'deny'] as const).map((value) => ({ value, label: t(`managers.permission.${value}`) }))
   const losers = preview.data?.loses_access
   return (

@@ -310,9 +310,13 @@ const One = ({ id }: { id: string }) => {
       ]}
     >
       {external ? (
-        <ManagerCheck id={id} isNew={isNew} mayChange={mayChange} />
+        <ManagerCheck version={JSON.stringify({ ...m, warnings: undefined })} id={id} isNew={isNew} mayChange={mayChange} />
       ) : (
-        <Check intro={t('managers.check_own')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })} />
+        <Check
+          of={m.enabled}
+          intro={t('managers.check_own')}
+          act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })}
+        />
       )}
     </RecordPage>
   )

@@ -9,6 +9,7 @@ import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
 import { Loading, Page, Section } from '../parts/parts'
 import { Rotation } from '../parts/rotation'
+import { useRights } from '../parts/session'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText, type Text as Texts } from '../text/text'
 
@@ -25,16 +26,19 @@ const future = (t: Texts, k: Key) => {
 
 const Keys = () => {
   const t = useText()
+  const mayRotate = useRights().keys
   const [asking, setAsking] = useState(false)
   const keys = useQuery({ queryKey: ['keys'], queryFn: ({ signal }) => ask(signal), refetchInterval: 60_000 })
   return (
     <Page
       title={t('keys.title')}
-      intro={t('keys.intro')}
+      intro={mayRotate ? t('keys.intro') : `${t('keys.intro')} ${t('keys.who_rotates')}`}
       actions={
-        <Button onClick={() => setAsking(true)} disabled={!keys.data}>
-          {t('keys.rotate')}
-        </Button>
+        mayRotate && (
+          <Button onClick={() => setAsking(true)} disabled={!keys.data}>
+            {t('keys.rotate')}
+          </Button>
+        )
       }
     >
       <Failure error={keys.error} />

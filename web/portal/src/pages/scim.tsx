@@ -106,6 +106,7 @@ const One = ({ id }: { id: string }) => {
             back={back}
             title={s.name}
             text={t('scim.delete_help')}
+            holders={{ source: s.name }}
             changes={lists}
             act={() => call('delete', '/admin/v1/scim-sources/{id}', { path })}
           />

@@ -107,6 +107,7 @@ const One = ({ id }: { id: string }) => {
             back={back}
             title={s.name}
             text={t('stores.delete_help')}
+            holders={{ store: s.name }}
             word={s.name}
             changes={lists}
             act={() => call('delete', '/admin/v1/user-stores/{id}', { path })}
@@ -124,6 +125,7 @@ const One = ({ id }: { id: string }) => {
       tabs={[settingsTab(<Edit now={s} exists />)]}
     >
       <Check
+        of={[s.enabled, somebody]}
         intro={t('stores.check_help')}
         act={() => call('post', '/admin/v1/user-stores/{id}/check', { path, body: somebody ? { username: somebody } : {} })}
       >

@@ -24,6 +24,12 @@ const lists = ['users'] as const
 const back: Back = { to: '/users', label: 'users.title' }
 const builtInRoles = ['admin', 'api-developer', 'developer', 'partner'] as const
 
+const heldRoles = (u: { roles?: string[]; lapsed_roles?: string[] }) =>
+  refs(
+    'roles',
+    u.roles?.filter((role) => !u.lapsed_roles?.includes(role)),
+  )
+
 const Users = () => (
   <Routes>
     <Route path="/users/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
@@ -63,7 +69,7 @@ const All = () => {
           { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
           { head: t('users.full_name'), cell: (u) => u.name ?? '' },
           { head: t('users.email'), cell: (u) => u.email ?? '' },
-          { head: t('users.roles'), cell: (u) => refs('roles', u.roles) },
+          { head: t('users.roles'), cell: (u) => heldRoles(u) },
           { head: t('common.status'), cell: (u) => <State on={u.enabled} /> },
         ]}
       />
@@ -281,7 +287,8 @@ const One = ({ id }: { id: string }) => {
         [t('users.username'), u.username],
         [t('users.email'), u.email],
         [t('tenants.id'), u.id],
-        [t('users.roles'), refs('roles', u.roles)],
+        [t('users.roles'), heldRoles(u)],
+        [t('users.lapsed_roles'), u.lapsed_roles?.join(', ')],
         [t('users.groups'), refs('groups', u.groups)],
         [t('kerberos.user_store'), u.user_store && <Ref of="stores" value={u.user_store} />],
         [t('scim.source'), u.scim_source && <Ref of="scim-sources" value={u.scim_source} />],

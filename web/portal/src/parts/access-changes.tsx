@@ -3,7 +3,7 @@ import { useQuery } from '@tanstack/react-query'
 import { useEffect, useRef } from 'react'
 import { call, onDiscard, onWrite } from '../api/client'
 import type { components } from '../api/schema'
-import { useText } from '../text/text'
+import { moment, useText, type Text as Texts } from '../text/text'
 import { Failure } from './failure'
 import { builtIn } from './mapping'
 import { ask, Questions } from './question'
@@ -24,6 +24,10 @@ const isEmpty = (of: Changes) => !of.loses.count && !of.gains.count && !of.clear
 
 const obstacles = ['not_subscribed', 'key_for_other_apis', 'operation_refused'] as const
 
+// For these reasons, a caller may go on as before.
+const mildReasons = ['api_changed', 'key_manager_changed', 'caller_changed', 'tenant_changed', 'limit_lowered']
+const locksOut = (e: Schemas['AccessChange']) => !mildReasons.includes(e.reason ?? '')
+
 const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' | 'gains' | 'cleared_defaults' | 'cannot_move' }) => {
   const t = useText()
   if (!of.count) return null
@@ -43,7 +47,7 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
   return (
     <>
       <Text size="sm" fw={600}>
-        {t(`changes.${kind}`, { n: of.count })}
+        {t(kind === 'loses' && !of.items.some(locksOut) ? 'changes.affected' : `changes.${kind}`, { n: of.count })}
       </Text>
       <List size="sm" style={{ overflowWrap: 'anywhere' }}>
         {of.items.map((e, i) => (
@@ -74,6 +78,17 @@ export const AccessChanges = ({ of }: { of: Changes }) => {
       </Stack>
     )
   )
+}
+
+/** askAboutLosses asks with a button that says whether callers are locked out, and when. `sunset` is the one that the write sets. */
+export const askAboutLosses = (t: Texts, changes: Changes, sunset = 0) => {
+  const body = <AccessChanges of={changes} />
+  const locked = changes.loses.items.filter(locksOut)
+  if (!locked.length) return ask({ title: t('changes.who_is_affected'), body, label: t('changes.save_anyway') })
+
+  const isLater = sunset * 1000 > Date.now() && locked.every((e) => e.reason === 'api_sunset')
+  const label = isLater ? t('changes.lock_out_later', { time: moment(t, sunset) }) : t('changes.lock_out')
+  return ask({ title: t('managers.preview'), body, label })
 }
 
 /** inDialogs holds the lists of losses that open dialogs show, about which nobody needs to be asked again. */
@@ -135,12 +150,11 @@ export const LossQuestion = () => {
       if (shutsOut(method, o.body) && !o.asksAlways) return
 
       const changes = await tryCall(method as Args[0], path as Args[1], o)
-      const body = <AccessChanges of={changes} />
       if (changes.loses.count || changes.needs_confirmation || changes.cannot_move) {
         if (!inDialogs.has(JSON.stringify(changes.loses)))
-          await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
+          await askAboutLosses(t, changes, (o.body as { sunset_at?: number } | undefined)?.sunset_at)
       } else if (changes.gains.count && o.asksAlways) {
-        await ask({ title: t('changes.who_gains'), body, label: t('changes.save_and_admit') })
+        await ask({ title: t('changes.who_gains'), body: <AccessChanges of={changes} />, label: t('changes.save_and_admit') })
       }
     })
     onDiscard((refusal) => {

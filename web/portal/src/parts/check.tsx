@@ -4,6 +4,7 @@ import { useText } from '../text/text'
 import { useAct } from './act'
 import { Failure } from './failure'
 import { Section } from './parts'
+import { useResultOf } from './result'
 
 type Step = { step: string; ok: boolean; detail?: string; fix?: string }
 
@@ -41,10 +42,13 @@ export const Steps = ({ of }: { of: Step[] }) => {
   )
 }
 
-/** Check asks the server to test an external service, and shows each step's result with advice. */
-export const Check = ({ intro, act, children }: { intro: string; act: () => Promise<Step[]>; children?: ReactNode }) => {
+type Props = { of: unknown; intro: string; act: () => Promise<Step[]>; children?: ReactNode }
+
+/** Check asks the server to test an external service, and shows each step's result with advice, until `of` changes. */
+export const Check = ({ of, intro, act, children }: Props) => {
   const t = useText()
   const check = useAct<void, Step[]>(act, [])
+  useResultOf(check, of)
   return (
     <Section
       title={t('managers.check')}

@@ -9,6 +9,7 @@ import { isObject } from './merge'
 import { jsonOf } from './parse'
 import { Copyable, Section } from './parts'
 import { ListPicker, Picker } from './picker'
+import { useResultOf } from './result'
 import { RowsInput, type Bound } from './rows-input'
 import { Form, Submit } from './submit'
 
@@ -266,7 +267,7 @@ export const ClientClaims = ({ now }: { now: Client }) => {
 }
 
 /** TokenPreview shows the claims that a client gets with its saved settings. */
-export const TokenPreview = ({ id }: { id: string }) => {
+export const TokenPreview = ({ id, settings }: { id: string; settings: unknown }) => {
   const t = useText()
   const form = useForm({ user: '', scope: '' })
   const { user, scope } = form.values
@@ -274,6 +275,7 @@ export const TokenPreview = ({ id }: { id: string }) => {
     () => call('post', '/admin/v1/clients/{id}/token-preview', { path: { id }, body: { user, scope: scope.trim() } }),
     [],
   )
+  useResultOf(preview, form.values, settings)
   return (
     <Section title={t('rules.preview')} intro={t('rules.preview_help')}>
       <Form reads of={form} act={preview}>

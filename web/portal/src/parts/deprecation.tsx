@@ -89,6 +89,11 @@ const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onC
           data-autofocus
           {...form.text('sunset_at')}
         />
+        {sunset && hasEnded({ sunset_at: sunset }) && (
+          <Alert color="red" variant="light" role="alert">
+            {t('sunset.has_passed')}
+          </Alert>
+        )}
         <Submit label={of.deprecated ? undefined : t('sunset.deprecate')} />
         <Failure error={undo.error} />
         {of.deprecated && (

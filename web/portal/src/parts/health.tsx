@@ -34,11 +34,12 @@ export const ClusterHealth = ({ status, isSilent }: { status?: components['schem
   return <Health tone={missing.length || dead.length ? 'yellow' : 'green'} note={note} />
 }
 
-export const GatewayHealth = () => {
+/** GatewayHealth says how many gateways are up to date. Without a leader, nobody knows. */
+export const GatewayHealth = ({ isLed = true }: { isLed?: boolean }) => {
   const t = useText()
   const { data, isError } = useGateways()
   const name = t('gateways.title')
-  if (!data || isError) return <Figure name={name} value="–" />
+  if (!data || isError || !isLed) return <Figure name={name} value="–" />
   if (!data.total) return <Figure name={name} value="0" note={t('gateways.connected')} />
   const value = t('common.of', { n: count(t, data.total - data.lagging.length), all: count(t, data.total) })
   return <Figure name={name} value={value} tone={data.lagging.length ? 'yellow' : 'green'} note={t('overview.current')} />

@@ -43,7 +43,7 @@ export const boundOf = (text: string, before?: Bound, field = 'bound_claims') =>
  * its base64url encoding.
  */
 export const idOf = (name: string) =>
-  /^[\w.-]+$/.test(name) && /[^.]/.test(name)
+  /^[\w.-]+$/.test(name) && /[^.]/.test(name) && name !== 'new' // that is the address of a form
     ? name
     : `~${btoa(String.fromCharCode(...new TextEncoder().encode(name)))
         .replace(/\+/g, '-')

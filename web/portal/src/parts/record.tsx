@@ -8,6 +8,7 @@ import { useText } from '../text/text'
 import { useAct, type Sure } from './act'
 import { Danger } from './dialog'
 import { Boundary, Failure } from './failure'
+import { Holders } from './holders'
 import { Loading, Page, Section, type Back } from './parts'
 import { kinds, managerName, type Of } from './references'
 import { useRights } from './session'
@@ -159,13 +160,13 @@ export const Toggle = ({ enabled, title, text, set, changes }: ToggleProps) => {
   )
 }
 
-type DeleteProps = Omit<ComponentProps<typeof Danger>, 'label'> & { back: Back; toBin?: boolean }
+type DeleteProps = Omit<ComponentProps<typeof Danger>, 'label'> & { back: Back; toBin?: boolean; holders?: ComponentProps<typeof Holders> }
 
 /**
  * Delete deletes the page's record after a confirmation. It leaves for `back` before the page would load the record again.
  * `toBin` says that the record can be undeleted.
  */
-export const Delete = ({ back, act, toBin, text, changes, ...rest }: DeleteProps) => {
+export const Delete = ({ back, act, toBin, holders, text, changes, ...rest }: DeleteProps) => {
   const t = useText()
   const [, go] = useLocation()
   return (
@@ -180,7 +181,8 @@ export const Delete = ({ back, act, toBin, text, changes, ...rest }: DeleteProps
       text={
         <>
           {text}
-          {toBin && <Text mt="xs">{t('bin.can_undo')}</Text>}
+          {holders && <Holders {...holders} />}
+          <Text mt="xs">{t(toBin ? 'bin.can_undo' : 'bin.cannot_undo')}</Text>
         </>
       }
       {...rest}

@@ -13,7 +13,7 @@ import { idOf } from './mapping'
 import { Loading } from './parts'
 import { PlanSelect } from './plans'
 import { Facts } from './record'
-import { ScopeFields, scopesBody, scopesOfAPI } from './scope-choice'
+import { ScopeFields, scopesBody, scopesOfAPI, takesAway } from './scope-choice'
 import { Form } from './submit'
 import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
@@ -125,6 +125,15 @@ const ReviewDialog = (props: Props) => {
   )
 }
 
+/** refuseOtherScopes answers what a new grant has left of the request in `seen`. A request for production stays open, as does a newer one. */
+const refuseOtherScopes = async (seen: Subscription) => {
+  const path = { id: seen.id }
+  const now = await call('get', '/admin/v1/subscriptions/{id}', { path })
+  if (!now.requested_scopes?.every((name) => seen.requested_scopes?.includes(name))) return
+  const body = { scopes: [], ...(now.production_requested && { key_type: now.key_type }) }
+  await call('post', '/admin/v1/subscriptions/{id}/approve', { path, body, match: `"${now.generation}"` })
+}
+
 const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Schemas['API'] }) => {
   const t = useText()
   const [step, setStep] = useState<'approve' | 'decline' | 'block'>('approve')
@@ -151,7 +160,10 @@ const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Sche
       ...(v.plan !== asked.plan && { plan: v.plan }),
     } as const
     if (s.state !== 'active') return void (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body }))
-    return (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body, query: withReceipt })) as Schemas['Revocation'] // it may lose something
+
+    const receipt = (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body, query: withReceipt })) as Schemas['Revocation']
+    await refuseOtherScopes(s)
+    return (hasScopes && takesAway(s, v)) || (v.key_type === 'SANDBOX' && s.key_type === 'PRODUCTION') ? receipt : undefined
   }
   const decline = async () =>
     void (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body: { state: 'declined', reason: v.reason.trim() } }))

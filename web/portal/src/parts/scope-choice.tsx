@@ -41,6 +41,10 @@ export type ScopeChoice = { which: string; scopes: string[] }
 /** scopesBody returns the members of a decision for a choice. */
 export const scopesBody = (v: ScopeChoice): Decision => (v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes })
 
+/** takesAway reports whether a choice lacks a scope that the subscription gives. Only then is anything revoked. */
+export const takesAway = (s: Subscription, v: ScopeChoice) =>
+  v.which === 'some' && (s.all_scopes || scopesInTerms(s).some((name) => !v.scopes.includes(name)))
+
 type FieldsProps = { of: Subscription; api: API; value: ScopeChoice; onChange: (choice: ScopeChoice) => void; error?: string }
 
 /** ScopeFields lets an approver choose which scopes a subscription gives. */
@@ -77,7 +81,7 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
   )
 }
 
-type Props = { of: Subscription; api: API; title: string; report: (receipt: Revocation) => void; onClose: () => void }
+type Props = { of: Subscription; api: API; title: string; report: (receipt?: Revocation) => void; onClose: () => void }
 
 /** ChooseScopes changes the scopes of an active subscription. */
 export const ChooseScopes = ({ of: s, api, title, report, onClose }: Props) => {
@@ -85,7 +89,10 @@ export const ChooseScopes = ({ of: s, api, title, report, onClose }: Props) => {
   const form = useEdit(s, (s) => ({ which: s.all_scopes ? 'all' : 'some', scopes: scopesInTerms(s) }))
   const request = { path: { id: s.id }, query: { wait: 'gateways' }, body: scopesBody(form.values), seen: form.seen } as const
   const save = useAct(
-    async () => report((await call('patch', '/admin/v1/subscriptions/{id}', request)) as Revocation),
+    async () => {
+      const receipt = (await call('patch', '/admin/v1/subscriptions/{id}', request)) as Revocation
+      report(takesAway(s, form.values) ? receipt : undefined)
+    },
     subscriptionLists,
     onClose,
   )

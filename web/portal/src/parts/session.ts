@@ -29,7 +29,16 @@ export const useRights = () => {
   const has = (scope: string) => s.operator || (s.scopes ?? []).includes(scope)
   const admin = has('keyraft:admin')
   const [apis, developer] = [admin || has('keyraft:apis'), admin || has('keyraft:applications')]
-  return { anyone: true, staff: !s.is_partner, admin, apis, developer, owner: apis || developer, cluster: s.cluster }
+  return {
+    anyone: true,
+    staff: !s.is_partner,
+    admin,
+    apis,
+    developer,
+    owner: apis || developer,
+    cluster: s.cluster,
+    keys: s.operator || s.cluster,
+  }
 }
 export type Right = keyof ReturnType<typeof useRights>
 

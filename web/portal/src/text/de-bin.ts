@@ -23,5 +23,6 @@ export const bin = {
   'bin.purge_opens': 'Gateways leiten seine Anfragen danach weiter an: {apis}.',
   'bin.purge_manager_help':
     'Der Key-Manager lässt sich danach nicht mehr wiederherstellen. Wenn Sie seinen Server wieder hinzufügen, können dort widerrufene Tokens wieder gelten.',
+  'bin.cannot_undo': 'Das lässt sich nicht rückgängig machen.',
   'bin.can_undo': 'Sie können den Eintrag aus dem Papierkorb zurückholen.',
 }

@@ -212,6 +212,7 @@ export const de: Record<Key, string> = {
   'secret.keep': 'Altes Secret behalten',
   'secret.keep_none': 'Nein, sofort beenden',
   'clients.method': 'Authentifizierung',
+  'clients.kind.device': 'Ein Gerät ohne Browser oder eine Kommandozeile',
   'clients.grants': 'Grant-Types',
   'clients.reuse': 'Tokens wiederverwenden',
   'clients.reuse_help':
@@ -317,6 +318,7 @@ export const de: Record<Key, string> = {
   'managers.notify_make': 'Zugangsdaten erzeugen',
   'managers.notify_credential': 'Zugangsdaten für Widerrufsmeldungen',
   'managers.check_help': 'Legt dort einen Client an, versucht sein Token an einer API, ändert ihn und löscht ihn wieder.',
+  'managers.check_outdated': 'Die Einstellungen haben sich seit der letzten Prüfung geändert. Prüfen Sie erneut.',
   'managers.check_offer': 'Die Prüfung zeigt, was dieser Server kann und welche Einstellungen er braucht.',
   'managers.check_own': 'Prüft, ob der Mandant einen Issuer hat.',
   'managers.check_more': 'Eigenen Client, eigenes Token oder eigene Scopes verwenden',
@@ -474,6 +476,7 @@ export const de: Record<Key, string> = {
   'import.from_document': 'Aus dem Dokument',
   'import.schemes': 'Scopes anstelle anderer Sicherheitsverfahren',
   'import.schemes_help': 'Zum Beispiel lässt api_key=orders:read ein Token mit diesem Scope zu, wo das Dokument api_key verlangt.',
+  'import.backend_help': 'Dorthin sendet das Gateway Anfragen. Fehlt es hier, im Dokument und von früher, erhalten Aufrufe 404.',
   'import.overwrite': 'Auch ersetzen, was von Hand geändert wurde',
   'import.preview': 'Unterschiede anzeigen',
   'import.confirm': 'Importieren',
@@ -691,6 +694,7 @@ export const de: Record<Key, string> = {
   'policy.lockout_failures': 'Falsche Passwörter, bis ein Konto gesperrt wird',
 
   'keys.title': 'Signaturschlüssel',
+  'keys.who_rotates': 'Für einen früheren Wechsel brauchen Sie ein Admin-Token oder einen Betreiber des Clusters.',
   'keys.intro': 'Sie signieren Tokens und wechseln von selbst. Ein neuer wird veröffentlicht, bevor er signiert.',
   'keys.rotate': 'Jetzt wechseln',
   'keys.rotate_help': 'Der nächste Signaturschlüssel signiert, sobald ihn alle kennen können.',

@@ -22,5 +22,6 @@ export const bin = {
   'bin.purge_opens': 'Gateways then pass its requests on to: {apis}.',
   'bin.purge_manager_help':
     'This erases the key manager for good. If you add its server again, tokens that you have revoked there may pass.',
+  'bin.cannot_undo': 'This cannot be undone.',
   'bin.can_undo': 'You can bring it back from the bin.',
 } as const

@@ -206,6 +206,7 @@ export const en = {
   'secret.keep': 'Keep the old secret',
   'secret.keep_none': 'No, end it now',
   'clients.method': 'Authentication',
+  'clients.kind.device': 'A device without a browser, or a command line',
   'clients.grants': 'Grant types',
   'clients.reuse': 'Reuse tokens',
   'clients.reuse_help':
@@ -308,6 +309,7 @@ export const en = {
   'managers.notify_make': 'Create credential',
   'managers.notify_credential': 'Credential for revocation notices',
   'managers.check_help': 'Creates a client there, tries its token at an API, changes it and deletes it again.',
+  'managers.check_outdated': 'The settings have changed since the last check. Check again.',
   'managers.check_offer': 'Run the check to see what this server can do, and which settings it needs.',
   'managers.check_own': 'Checks that the tenant has an issuer.',
   'managers.check_more': 'Use your own client, token or scopes',
@@ -465,6 +467,7 @@ export const en = {
   'import.from_document': 'From the document',
   'import.schemes': 'Scopes in place of other security schemes',
   'import.schemes_help': 'For example, api_key=orders:read accepts a token with that scope where the document asks for api_key.',
+  'import.backend_help': 'Where the gateway sends requests. Without one, here, in the document or from before, calls get 404.',
   'import.overwrite': 'Also replace what was changed by hand',
   'import.preview': 'Show the differences',
   'import.confirm': 'Import',
@@ -680,6 +683,7 @@ export const en = {
   'policy.lockout_failures': 'Failed logins before an account is locked',
 
   'keys.title': 'Signing keys',
+  'keys.who_rotates': 'To rotate one early, you need an admin token or an operator of the cluster.',
   'keys.intro': 'Signing keys sign tokens and rotate automatically. A new one is published before it is used.',
   'keys.rotate': 'Rotate now',
   'keys.rotate_help': 'The next signing key is published first. It starts signing when cached key sets have expired.',

@@ -1,0 +1,1 @@
+import{Kr as e,Rr as t}from"./index.js";var n=e(t(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};

@@ -1,0 +1,4 @@
+import { useEffect } from 'react'
+
+/** useResultOf drops an act's result, also one under way, when its input changes or its tab is left for one that can change it. */
+export const useResultOf = (act: { reset: () => void }, ...input: unknown[]) => useEffect(() => () => act.reset(), [JSON.stringify(input)])
