@@ -86,17 +86,28 @@ func (a *account) shareWith(caller string, isUser bool) {
 func (g *Gateway) Check(ctx context.Context, r Request) (Call, error) { return g.CheckInPlace(ctx, &r) }
 
 // CheckInPlace is Check for a caller that has its own copy of the request. It changes r, which must not be checked again.
-func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
+func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (c Call, err error) {
 	gen := g.view.Load().gen // first, so that a pass is never newer than its decision
+	e, err := g.checkInto(ctx, r, &c)
+	if err != nil {
+		return c, err
+	}
+	c.pass = pass{entry: e, admitted: r.admitted, gen: gen, second: r.decidedAt.Unix()}
+	return c, nil
+}
+
+// checkInto fills c, which must be the zero value, if the request passes. That spares Validate the copies of a Call.
+func (g *Gateway) checkInto(ctx context.Context, r *Request, c *Call) (*entry, error) {
 	e, refusal := g.decideSafely(ctx, r)
 	if refusal != nil {
 		refusal = g.addCaller(refusal, e, r)
 		g.counts.countDecision(refusal)
 		g.noteRefusal(refusal, e, r)
-		return Call{}, g.addMCPChallenge(matchScheme(refusal, r), r)
+		return nil, g.addMCPChallenge(matchScheme(refusal, r), r)
 	}
-	c := Call{Identity: r.identityOf(e), Calls: 1, g: g, account: r.account, at: r.decidedAt, mcp: r.MCP}
-	c.pass = pass{entry: e, admitted: r.admitted, gen: gen, second: r.decidedAt.Unix()}
+
+	c.Identity, c.Calls, c.g = r.identityOf(e), 1, g
+	c.account, c.at, c.mcp = r.account, r.decidedAt, r.MCP
 	if c.account == nil && r.API != "" {
 		c.account = g.findAccount(e, r)
 		c.at = g.cfg.Clock.Now()
@@ -111,7 +122,7 @@ func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
 	if c.isForMCP() {
 		c.Calls = c.account.api.CountCalls(g.apiRequest(r))
 	}
-	return c, nil
+	return e, nil
 }
 
 // PassesToken reports whether the API's backend is to get the access token of the request. It never gets an API key, nor a token
@@ -125,7 +136,7 @@ func (c Call) PassesAuthorization() bool {
 	return c.PassesToken() || c.account != nil && c.account.api.Backend.PassToken && c.account.api.Token.Off
 }
 
-func (c Call) isForMCP() bool { return c.account != nil && c.account.api.MCP != nil }
+func (c *Call) isForMCP() bool { return c.account != nil && c.account.api.MCP != nil }
 
 // findRPCID returns the value for Refusal.RPCID.
 func (c Call) findRPCID() string {
@@ -258,7 +269,9 @@ func (g *Gateway) findRefusedCaller(refusal *Refusal, e *entry, r *Request, tena
 // with the status 429. It never refuses 0 calls, which is for requests that must not count, such as the handshake of MCP.
 //
 // If the gateway does not know the caller's quota or budget, Count asks the cluster and waits for at most 250 ms.
-func (c Call) Count(n int) error {
+func (c Call) Count(n int) error { return c.count(n) }
+
+func (c *Call) count(n int) error {
 	if c.g == nil {
 		return nil
 	}

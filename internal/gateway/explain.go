@@ -187,7 +187,7 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 		r.Scheme = ""
 		r.Token = ""
 	}
-	if r.isRecheck && g.stillHolds(&r.pass) {
+	if r.isRecheck && g.stillHolds(r.pass) {
 		r.admitted = r.pass.admitted
 		return r.pass.entry, nil
 	}

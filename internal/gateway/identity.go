@@ -48,7 +48,7 @@ type Request struct {
 	admitted  *Identity // set when an API has admitted Token
 	account   *account  // likewise, if that API is one of the cluster's
 	decidedAt time.Time // likewise
-	pass      pass      // see Call.Vouch
+	pass      *pass     // see Call.Vouch
 }
 
 // Identity describes the subject and client of a valid token. It is shared and must not be modified.

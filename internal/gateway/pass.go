@@ -11,11 +11,11 @@ type pass struct {
 
 // Vouch lets Watch and Recheck rely on the decision behind c for as long as nothing has happened that could change it.
 // r must be the request that was checked, without its credentials if it has passed as anonymous.
-func (c Call) Vouch(r *Request) { r.pass = c.pass }
+func (c Call) Vouch(r *Request) { r.pass = new(c.pass) }
 
 // stillHolds reports whether a new check would give the same result.
 func (g *Gateway) stillHolds(p *pass) bool {
-	if p.entry == nil {
+	if p == nil || p.entry == nil {
 		return false
 	}
 	now := g.cfg.Clock.Now()

@@ -27,8 +27,8 @@ const maxTargets = 8 // kinds that a JWT can be revoked by
 // A request that names an API counts as one call of its caller, and is refused with the status 429 if the caller's plan has no room
 // for it. Check gives more control over that.
 func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err error) {
-	call, err := g.CheckInPlace(ctx, &r)
-	if err != nil {
+	var call Call
+	if _, err := g.checkInto(ctx, &r, &call); err != nil {
 		return nil, err
 	}
 
@@ -37,7 +37,7 @@ func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err e
 			return nil, err
 		}
 	}
-	if err := call.Count(call.Calls); err != nil {
+	if err := call.count(call.Calls); err != nil {
 		return nil, err
 	}
 	return call.Identity, nil
