@@ -139,6 +139,7 @@ nav:
       - operate/tls.md
       - operate/portal.md
       - operate/tenants.md
+      - operate/admin-access.md
       - operate/apply.md
       - operate/monitor.md
       - operate/audit.md

@@ -478,6 +478,7 @@ func (r *Registry) buildSelfClient(
 
 	c.SoftwareStatement = statement
 	c.Approval = inheritApproval(old, c)
+	c.WasGivenReading = old.GetWasGivenReading()
 	return c, r.verifySector(ctx, c, old)
 }
 

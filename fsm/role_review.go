@@ -474,6 +474,9 @@ func isGranted(v *state.View, u *state.User, role string) bool {
 func (r *roleReview) restrictedScopes() []*state.Scope {
 	if r.scopes == nil {
 		builtIn := append(state.ScopesOfAdministrators(), oauth.ScopeAPIs)
+		if r.before.HasReadScope(r.tenant) {
+			builtIn = append(builtIn, oauth.ScopeRead)
+		}
 		for _, name := range builtIn {
 			r.scopes = append(r.scopes, &state.Scope{Name: name, Roles: r.before.RolesForScope(r.tenant, name)})
 		}

@@ -348,7 +348,7 @@ func (s step) deleteOperatorToken(id string) command.Result {
 		case t.GetTenant() != "":
 		case t.GetId() == id:
 			hash, found = h, true
-		case t.GetExpiresAt() == 0 && !t.GetBackupOnly():
+		case t.GetExpiresAt() == 0 && !t.IsLimited():
 			others++
 		}
 	})

@@ -116,6 +116,7 @@ func (s *Services) fork(
 	forked.DPoP = s.DPoP // a proof must not work both here and in a real request
 	forked.SigningKeys.EnsureKey = nil
 
+	operations.GatewayGossipKey = func() ([]byte, error) { return nil, nil } // it is the real one
 	deps := forked.AdminDeps(operations, origins)
 	deps.Gateways.Receipt = confirmNothing
 	deps.DryRuns.IsInFork = true
@@ -126,6 +127,7 @@ func (s *Services) fork(
 
 	devDeps := forked.developerDeps()
 	devDeps.Receipt = confirmNothing
+	devDeps.Callers.IsInDryRun = true
 	devRoutes, err := devapi.Routes(devDeps)
 	if err != nil {
 		return nil, errors.Join(err, node.snapshot.Close())

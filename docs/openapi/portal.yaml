@@ -298,6 +298,7 @@ components:
         cluster: {type: boolean, description: Whether the session has access to the whole cluster}
         expires_in: {type: integer, format: int64, description: Seconds until the access token expires}
         is_partner: {type: boolean, description: Whether the user is a partner}
+        read_only: {type: boolean, description: 'The caller sees what an administrator sees, but is none. `scopes` says what she may change all the same'}
         no_users: {type: boolean, description: Only without a session. The tenant has no users yet}
         sign_up: {type: boolean, description: Only without a session. Strangers can create an account}
         catalogue: {type: boolean, description: Only without a session. Some APIs can be read without an account}

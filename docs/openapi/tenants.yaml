@@ -70,7 +70,7 @@ paths:
       tags: [Tenants]
       summary: Create a cluster admin token
       description: |-
-        The token allows every operation in every tenant, unless it is `backup_only`.
+        The token allows every operation in every tenant, unless it is `backup_only` or `read_only`.
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
@@ -571,6 +571,7 @@ components:
         name: {type: string, maxLength: 100, description: A name that describes the token's purpose}
         ttl: {$ref: 'common.yaml#/components/schemas/Duration'}
         backup_only: {type: boolean, description: The token may only take backups. Not for the tokens of a tenant}
+        read_only: {type: boolean, description: 'The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing'}
     TenantToken:
       type: object
       required: [id, name, created_at]
@@ -580,6 +581,7 @@ components:
         created_at: {type: integer, format: int64}
         expires_at: {type: integer, format: int64, description: Omitted if the token never expires}
         backup_only: {$ref: '#/components/schemas/TenantTokenRequest/properties/backup_only'}
+        read_only: {$ref: '#/components/schemas/TenantTokenRequest/properties/read_only'}
     TenantTokenMade:
       type: object
       required: [id, name, token, created_at]

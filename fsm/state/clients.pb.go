@@ -134,10 +134,11 @@ type Client struct {
 	// ID tokens and userinfo.
 	SubjectType          string   `protobuf:"bytes,89,opt,name=subject_type,json=subjectType,proto3" json:"subject_type,omitempty"` // "" or public, pairwise
 	SectorIdentifierUri  string   `protobuf:"bytes,90,opt,name=sector_identifier_uri,json=sectorIdentifierUri,proto3" json:"sector_identifier_uri,omitempty"`
-	SectorApart          bool     `protobuf:"varint,240,opt,name=sector_apart,json=sectorApart,proto3" json:"sector_apart,omitempty"`              // it has chosen its sector itself, and shares it only with others that have
-	IdTokenLifetime      int64    `protobuf:"varint,91,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"` // seconds
-	IdTokenClaims        []string `protobuf:"bytes,92,rep,name=id_token_claims,json=idTokenClaims,proto3" json:"id_token_claims,omitempty"`        // user claims that ID tokens carry, too
-	IdTokenOmitSid       bool     `protobuf:"varint,93,opt,name=id_token_omit_sid,json=idTokenOmitSid,proto3" json:"id_token_omit_sid,omitempty"`  // ID tokens have no sid claim
+	SectorApart          bool     `protobuf:"varint,240,opt,name=sector_apart,json=sectorApart,proto3" json:"sector_apart,omitempty"`               // it has chosen its sector itself, and shares it only with others that have
+	WasGivenReading      bool     `protobuf:"varint,260,opt,name=was_given_reading,json=wasGivenReading,proto3" json:"was_given_reading,omitempty"` // keyraft:read was once added to it as a built-in scope
+	IdTokenLifetime      int64    `protobuf:"varint,91,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`  // seconds
+	IdTokenClaims        []string `protobuf:"bytes,92,rep,name=id_token_claims,json=idTokenClaims,proto3" json:"id_token_claims,omitempty"`         // user claims that ID tokens carry, too
+	IdTokenOmitSid       bool     `protobuf:"varint,93,opt,name=id_token_omit_sid,json=idTokenOmitSid,proto3" json:"id_token_omit_sid,omitempty"`   // ID tokens have no sid claim
 	RequireAuthTime      bool     `protobuf:"varint,94,opt,name=require_auth_time,json=requireAuthTime,proto3" json:"require_auth_time,omitempty"`
 	IdTokenAlg           string   `protobuf:"bytes,95,opt,name=id_token_alg,json=idTokenAlg,proto3" json:"id_token_alg,omitempty"` // "" is RS256
 	IdTokenEncryptedAlg  string   `protobuf:"bytes,96,opt,name=id_token_encrypted_alg,json=idTokenEncryptedAlg,proto3" json:"id_token_encrypted_alg,omitempty"`
@@ -837,6 +838,13 @@ func (x *Client) GetSectorIdentifierUri() string {
 func (x *Client) GetSectorApart() bool {
 	if x != nil {
 		return x.SectorApart
+	}
+	return false
+}
+
+func (x *Client) GetWasGivenReading() bool {
+	if x != nil {
+		return x.WasGivenReading
 	}
 	return false
 }
@@ -1567,7 +1575,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x9a/\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xd1/\n" +
 	"\x06Client\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x02id\x12\x1c\n" +
@@ -1675,7 +1683,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"#backchannel_logout_session_required\x18X \x01(\bB\x04\x90\xb5\x18\x02R backchannelLogoutSessionRequired\x12'\n" +
 	"\fsubject_type\x18Y \x01(\tB\x04\x90\xb5\x18\x03R\vsubjectType\x12<\n" +
 	"\x15sector_identifier_uri\x18Z \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x13sectorIdentifierUri\x12(\n" +
-	"\fsector_apart\x18\xf0\x01 \x01(\bB\x04\x90\xb5\x18\x02R\vsectorApart\x128\n" +
+	"\fsector_apart\x18\xf0\x01 \x01(\bB\x04\x90\xb5\x18\x02R\vsectorApart\x125\n" +
+	"\x11was_given_reading\x18\x84\x02 \x01(\bB\b\x90\xb5\x18\x01\xb0\xb5\x18\x01R\x0fwasGivenReading\x128\n" +
 	"\x11id_token_lifetime\x18[ \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x0fidTokenLifetime\x12,\n" +
 	"\x0fid_token_claims\x18\\ \x03(\tB\x04\x90\xb5\x18\x04R\ridTokenClaims\x12/\n" +
 	"\x11id_token_omit_sid\x18] \x01(\bB\x04\x90\xb5\x18\x02R\x0eidTokenOmitSid\x120\n" +

@@ -836,6 +836,7 @@ type AdminToken struct {
 	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`    // 0: never
 	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                // describes its purpose
 	BackupOnly    bool                   `protobuf:"varint,6,opt,name=backup_only,json=backupOnly,proto3" json:"backup_only,omitempty"` // it may only take backups
+	ReadOnly      bool                   `protobuf:"varint,260,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`     // it sees what an administrator sees, and changes nothing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -908,6 +909,13 @@ func (x *AdminToken) GetName() string {
 func (x *AdminToken) GetBackupOnly() bool {
 	if x != nil {
 		return x.BackupOnly
+	}
+	return false
+}
+
+func (x *AdminToken) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
 	}
 	return false
 }
@@ -1073,7 +1081,7 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"publicPart\x12\x16\n" +
 	"\x06status\x18\x05 \x01(\tR\x06status\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x06 \x01(\x03R\tcreatedAt\"\xa7\x01\n" +
+	"created_at\x18\x06 \x01(\x03R\tcreatedAt\"\xc5\x01\n" +
 	"\n" +
 	"AdminToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -1084,7 +1092,8 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x1f\n" +
 	"\vbackup_only\x18\x06 \x01(\bR\n" +
-	"backupOnly\"U\n" +
+	"backupOnly\x12\x1c\n" +
+	"\tread_only\x18\x84\x02 \x01(\bR\breadOnly\"U\n" +
 	"\bAnswered\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\x12\x16\n" +
 	"\x06result\x18\x02 \x01(\fR\x06result\x12\x1d\n" +

@@ -1290,6 +1290,7 @@ type Role struct {
 	KeycloakName  string                 `protobuf:"bytes,4,opt,name=keycloak_name,json=keycloakName,proto3" json:"keycloak_name,omitempty"` // its name for the claim sources keycloak:*
 	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	GivesReading  bool                   `protobuf:"varint,260,opt,name=gives_reading,json=givesReading,proto3" json:"gives_reading,omitempty"` // it is the built-in keyraft-reader, and no older role of that name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1364,6 +1365,13 @@ func (x *Role) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *Role) GetGivesReading() bool {
+	if x != nil {
+		return x.GivesReading
+	}
+	return false
 }
 
 // Group is a named set of users. Its members inherit its roles.
@@ -1476,6 +1484,7 @@ type Scope struct {
 	Api           string       `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`             // that it belongs to, and which need not exist yet; "": it is shared
 	CreatedAt     int64        `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64       `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
+	GivesReading  bool         `protobuf:"varint,260,opt,name=gives_reading,json=givesReading,proto3" json:"gives_reading,omitempty"` // it is the built-in keyraft:read, and no older scope of that name
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1599,6 +1608,13 @@ func (x *Scope) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *Scope) GetGivesReading() bool {
+	if x != nil {
+		return x.GivesReading
+	}
+	return false
 }
 
 // ClaimRule is the stored form of clients.ClaimRule.
@@ -1897,7 +1913,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"generation\x18\t \x01(\x04R\n" +
 	"generation\x12.\n" +
 	"\x13scopes_with_details\x18\n" +
-	" \x03(\tR\x11scopesWithDetails\"\xca\x01\n" +
+	" \x03(\tR\x11scopesWithDetails\"\xf6\x01\n" +
 	"\x04Role\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
@@ -1907,7 +1923,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\xf3\x01\n" +
+	"generation\x12*\n" +
+	"\rgives_reading\x18\x84\x02 \x01(\bB\x04\xb0\xb5\x18\x01R\fgivesReading\"\xf3\x01\n" +
 	"\x05Group\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
@@ -1918,7 +1935,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\xbe\x03\n" +
+	"generation\"\xea\x03\n" +
 	"\x05Scope\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12'\n" +
@@ -1937,7 +1954,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\r \x01(\x04R\n" +
-	"generation\"\xd7\x02\n" +
+	"generation\x12*\n" +
+	"\rgives_reading\x18\x84\x02 \x01(\bB\x04\xb0\xb5\x18\x01R\fgivesReading\"\xd7\x02\n" +
 	"\tClaimRule\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +

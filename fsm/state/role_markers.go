@@ -91,6 +91,8 @@ func (v *View) RolesForScope(tenant, name string) []string {
 		return []string{oauth.RoleAdmin}
 	case name == oauth.ScopeAPIs:
 		return []string{oauth.RoleAPIDeveloper}
+	case v.IsReadScope(tenant, name):
+		return []string{oauth.RoleReader}
 	case name == oauth.ScopeApplications:
 		return append([]string{oauth.RoleDeveloper, oauth.RolePartner}, v.RolesForScope(tenant, oauth.ScopeAdmin)...)
 	}
@@ -103,7 +105,9 @@ func ScopesOfAdministrators() []string {
 }
 
 // MakesAdminRoles reports whether IsAdminRole is true for the roles of this scope.
-func MakesAdminRoles(scope string) bool { return scope == oauth.ScopeAdmin || scope == oauth.ScopeAPIs }
+func MakesAdminRoles(scope string) bool {
+	return scope == oauth.ScopeAdmin || scope == oauth.ScopeAPIs || scope == oauth.ScopeRead
+}
 
 // HasRoleForScope reports whether the user, who may be nil, has one of RolesForScope, or needs none. For the scopes of
 // Keyraft's own APIs, a role counts only if an administrator has granted it.
@@ -114,6 +118,8 @@ func (v *View) HasRoleForScope(tenant string, user *User, name string) bool {
 		return true
 	case !strings.HasPrefix(name, oauth.OwnScopes):
 		return v.HasRole(tenant, user, roles...)
+	case v.IsReadScope(tenant, name):
+		roles = v.readerRoles(tenant)
 	}
 	return v.HasGrantedRole(tenant, user, roles...)
 }

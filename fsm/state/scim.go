@@ -183,10 +183,10 @@ func (b *Batch) SetScimLeaver(old, u *User, term string, mark *ScimLeaver) {
 	}
 }
 
-// IsAdminRole reports whether a role lets its holders administer the tenant or its APIs.
+// IsAdminRole reports whether a role lets its holders administer the tenant or its APIs, or read all of it.
 func (v *View) IsAdminRole(tenant, role string) bool {
 	gives := func(scope string) bool { return slices.Contains(v.RolesForScope(tenant, scope), role) }
-	return role == oauth.RoleAdmin || gives(oauth.ScopeAdmin) || gives(oauth.ScopeAPIs)
+	return role == oauth.RoleAdmin || gives(oauth.ScopeAdmin) || gives(oauth.ScopeAPIs) || slices.Contains(v.readerRoles(tenant), role)
 }
 
 // IsAdministrator reports whether a user, who may be nil or disabled, has a role for which IsAdminRole is true.

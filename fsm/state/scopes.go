@@ -20,13 +20,19 @@ func (v *View) Scopes(tenant string) []*Scope {
 }
 
 // builtInRoles exist in every tenant. One gets a row, and a generation, only when somebody describes it.
-var builtInRoles = []*Role{{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}, {Name: oauth.RolePartner}}
+var builtInRoles = []*Role{
+	{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}, {Name: oauth.RolePartner},
+	{Name: oauth.RoleReader, GivesReading: true},
+}
 
 // Role returns one role of a tenant.
 func (v *View) Role(tenant, name string) *Role {
 	var buf [192]byte
 	if role := getRecord[*Role](v, appendKey(buf[:0], tableRoles, tenant, name)); role != nil {
 		return role
+	}
+	if name == oauth.RoleReader && !v.hasReaders() {
+		return nil
 	}
 	if i := slices.IndexFunc(builtInRoles, func(r *Role) bool { return r.GetName() == name }); i >= 0 {
 		return builtInRoles[i]
@@ -193,7 +199,8 @@ func (v *View) KnowsScope(t *Tenant, name string) bool {
 // AllowsUnregistered reports whether the tenant has the scope even without a record: it is built in or matches one
 // of the scope_patterns, or the tenant does not refuse unknown scopes.
 func (v *View) AllowsUnregistered(t *Tenant, name string) bool {
-	return !t.GetSettings().GetRefuseUnknownScopes() || oauth.IsBuiltInScope(name) || v.MatchesScopePattern(t, name)
+	isBuiltIn := oauth.IsBuiltInScope(name) && (name != oauth.ScopeRead || v.hasReaders())
+	return !t.GetSettings().GetRefuseUnknownScopes() || isBuiltIn || v.MatchesScopePattern(t, name)
 }
 
 // MatchesScopePattern reports whether one of the tenant's scope_patterns matches all of name.

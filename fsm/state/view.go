@@ -332,16 +332,19 @@ func (v *View) GatewayByCredential(hash [32]byte) *Gateway {
 	return v.Gateway(id)
 }
 
-// AdminToken returns the operator's token with that hash. It hides backup-only tokens, so that no caller can
-// mistake one for an operator's.
+// AdminToken returns the operator's token with that hash. It hides the tokens that may only take backups or only read,
+// so that no caller can mistake one for an operator's.
 func (v *View) AdminToken(hash [32]byte) *AdminToken {
-	if t := v.AdminOrBackupToken(hash); t != nil && !t.GetBackupOnly() {
+	if t := v.AdminOrBackupToken(hash); t != nil && !t.IsLimited() {
 		return t
 	}
 	return nil
 }
 
-// AdminOrBackupToken is like AdminToken, but also finds a token that may only take backups.
+// IsLimited reports whether the token may only take backups, or only read.
+func (t *AdminToken) IsLimited() bool { return t.GetBackupOnly() || t.GetReadOnly() }
+
+// AdminOrBackupToken is like AdminToken, but also finds a limited token.
 func (v *View) AdminOrBackupToken(hash [32]byte) *AdminToken {
 	return getRecord[*AdminToken](v, storage.Key(tableAdminTokens, string(hash[:])))
 }

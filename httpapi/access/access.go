@@ -36,7 +36,7 @@ type Caller struct {
 	Kind     verify.Principal
 	ID       string          // the admin token's ID, or the client and subject of an access token
 	Tenant   string          // "": the whole cluster
-	Operator bool            // true for an admin token
+	Operator bool            // true for an admin token that is not limited
 	Token    *tokens.Subject // the access token's subject; nil for an admin token
 	User     *state.User     // the user that the access token was issued for, or nil
 
@@ -45,6 +45,8 @@ type Caller struct {
 
 	hash       []byte // of an admin token
 	backupOnly bool
+	reads      bool // it has a read-only admin token or keyraft:read, at an endpoint that takes these
+	isInDryRun bool
 	presented  *tokens.Presented
 	scopes     []string // of which it needed one
 }
@@ -66,8 +68,17 @@ func (c *Caller) AsOwner() string {
 	return c.User.GetId()
 }
 
-// IsAdmin reports whether the caller administers its tenant, or the cluster.
-func (c *Caller) IsAdmin() bool {
+// IsAdmin reports whether a handler treats the caller as an administrator of its tenant, or of the cluster. That includes a reader,
+// who reaches only the handlers that change nothing, and those of a dry run.
+func (c *Caller) IsAdmin() bool { return c.reads || c.administers() }
+
+// IsReader reports whether the caller is an administrator only for reading. It must get no secret.
+func (c *Caller) IsReader() bool { return c.reads && !c.administers() }
+
+// WritesAsAdmin reports whether the caller's changes have an administrator's rights.
+func (c *Caller) WritesAsAdmin() bool { return c.administers() || c.reads && c.isInDryRun }
+
+func (c *Caller) administers() bool {
 	return c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)
 }
 
@@ -77,14 +88,17 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 		return authz.Principal{Power: authz.Backup}
 	}
 	p := authz.Principal{Power: authz.Read, Tenant: c.Tenant, Owner: c.AsOwner()}
-	if c.IsAdmin() {
+	if c.reads {
+		p.Power |= authz.Survey
+	}
+	if c.WritesAsAdmin() {
 		p.Power |= authz.Applications | authz.Tenant
-	}
-	if c.Tenant == "" {
-		p.Power |= authz.Cluster
-	}
-	if c.Operator || c.Tenant == "" {
-		p.Power |= authz.Keys
+		if c.Tenant == "" {
+			p.Power |= authz.Cluster
+		}
+		if c.Kind == verify.PrincipalOperator || c.Tenant == "" {
+			p.Power |= authz.Keys
+		}
 	}
 	if c.HasScope(oauth.ScopeAPIs) {
 		p.Power |= authz.APIs
@@ -143,7 +157,7 @@ func (f *Authenticator) checkUnchanged(v *state.View, before *Caller) error {
 	return nil
 }
 
-// Authenticator identifies the callers of the management APIs. All fields but the last are required.
+// Authenticator identifies the callers of the management APIs. All fields but the last two are required.
 type Authenticator struct {
 	Shared       *tokens.ClusterKeys
 	Introspector *tokens.Introspector
@@ -151,12 +165,17 @@ type Authenticator struct {
 	Now          func() time.Time
 	// AdmitBackupTokens also accepts the tokens that may only take backups.
 	AdmitBackupTokens bool
+	// IsInDryRun says that the state is a private copy, in which readers have an administrator's rights.
+	IsInDryRun bool
 }
 
 // LookupAdminToken returns the stored record of an admin token, or nil if the token is unknown, expired or
-// only for backups.
+// only for backups. The token may be read-only.
 func (f *Authenticator) LookupAdminToken(v *state.View, token string) (*state.AdminToken, error) {
-	found, _, err := f.lookupToken(v, token, v.AdminToken)
+	found, _, err := f.lookupToken(v, token, v.AdminOrBackupToken)
+	if found.GetBackupOnly() {
+		return nil, err
+	}
 	return found, err
 }
 
@@ -185,8 +204,8 @@ func PresentedToken(c *fasthttp.RequestCtx) (*tokens.Presented, error) {
 }
 
 // AuthenticateCaller identifies the caller from an admin token, or from an access token that has one of the
-// given scopes. It returns nil, nil if the token is unknown or inactive. A wrong audience, scope or proof of
-// possession gives an OAuth error that can be sent to the caller.
+// given scopes. A read-only admin token passes only if oauth.ScopeRead is among them. It returns nil, nil if the token is unknown or
+// inactive. A wrong audience, scope or proof of possession gives an OAuth error that can be sent to the caller.
 func (f *Authenticator) AuthenticateCaller(
 	ctx context.Context, c *fasthttp.RequestCtx, v *state.View, presented *tokens.Presented, scopes ...string,
 ) (*Caller, error) {
@@ -228,13 +247,16 @@ func (f *Authenticator) resolveCaller(
 	}
 
 	if t != nil && !strings.EqualFold(presented.Scheme, "DPoP") { // admin tokens are never DPoP-bound
-		limited := t.GetBackupOnly()
-		if limited && !f.AdmitBackupTokens {
+		if t.GetBackupOnly() && !f.AdmitBackupTokens {
 			return nil, oauth.InsufficientScope.With("this token may only take backups")
 		}
+		if t.GetReadOnly() && !slices.Contains(scopes, oauth.ScopeRead) {
+			return nil, errOnlyReads
+		}
 		return &Caller{
-			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited,
-			hash: hash[:], backupOnly: limited, presented: presented,
+			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !t.IsLimited(),
+			hash: hash[:], backupOnly: t.GetBackupOnly(), reads: t.GetReadOnly(), isInDryRun: f.IsInDryRun,
+			presented: presented, scopes: scopes,
 		}, nil
 	}
 
@@ -275,6 +297,9 @@ func (f *Authenticator) resolveCaller(
 	}
 
 	tokenScopes = slices.DeleteFunc(tokenScopes, func(scope string) bool {
+		if scope == oauth.ScopeRead && (!v.HasReadScope(s.Tenant) || !ofUser && !client.GetWasGivenReading()) {
+			return true // the name is from before the scope was built in, and means something else
+		}
 		if ofUser {
 			holder := policy.ForUser(v, tenant, client, user)
 			return holder.CheckScope(scope) != nil || !grants.AdmitsUser(v, client, user)
@@ -291,7 +316,7 @@ func (f *Authenticator) resolveCaller(
 	s.Scope = strings.Join(tokenScopes, " ")
 	caller := &Caller{
 		Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user,
-		presented: presented, scopes: scopes,
+		reads: slices.Contains(tokenScopes, oauth.ScopeRead), isInDryRun: f.IsInDryRun, presented: presented, scopes: scopes,
 	}
 	if caller.HasScope(oauth.ScopeCluster) {
 		caller.Tenant = ""

@@ -4,6 +4,8 @@
 //
 // Callers present an admin token, or an access token with the scope keyraft:admin, in the Authorization
 // header (RFC 6750 §2.1). A tenant's token is valid only for that tenant's paths; other tenants return 404.
+// A reader, who has a read-only admin token or the scope keyraft:read, may call every GET but the backup, the endpoints
+// that say onlyReads, and all within a dry run (ADR 51).
 //
 // Reads are linearizable. Some endpoints accept ?consistency=stale and then use this node's applied state,
 // whose index is in X-Keyraft-Applied-Index. Cluster status, members and checksum need no leader.

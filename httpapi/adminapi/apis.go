@@ -213,7 +213,7 @@ func (a *api) listAPIs(r *request) error {
 // ownVersion returns the version of an API, which may be nil, that the caller reads and edits. Its developer has it as she has written
 // it, and everybody else as it is in force. So each can send back what she has read, and nothing changes.
 func (r *request) ownVersion(stored *state.API) *state.API {
-	if stored.GetDraft() != nil && !r.caller.IsAdmin() && r.view.ActsAs(r.tenant, r.caller.AsOwner(), stored.GetOwner()) {
+	if stored.GetDraft() != nil && !r.caller.WritesAsAdmin() && r.view.ActsAs(r.tenant, r.caller.AsOwner(), stored.GetOwner()) {
 		return stored.AsWritten()
 	}
 	return stored

@@ -31,7 +31,7 @@ const (
 
 	maxDryRuns            = 48 // on a node; the cluster's operators may exceed it
 	maxDryRunsOfAdmins    = 16 // of one tenant
-	maxDryRunsOfGroup     = 8  // for its API developers, and for its other developers
+	maxDryRunsOfGroup     = 8  // for its readers, for its API developers, and for its other developers
 	maxDryRunsOfDeveloper = 3
 	maxDryRunBytes        = 128 << 20
 	assuredDryRunBytes    = 256 << 10 // each may write this much, whatever the others do
@@ -50,8 +50,8 @@ var dryRunPaths = []string{
 	"/devportal/v1/applications/{id}/api-keys", "/devportal/v1/applications/{id}/map-keys",
 }
 
-// managementScopes lists the scopes with which a caller can change anything.
-var managementScopes = []string{oauth.ScopeAdmin, oauth.ScopeCluster, oauth.ScopeAPIs, oauth.ScopeApplications}
+// managementScopes lists the scopes with which a caller can make a dry run.
+var managementScopes = access.Scopes(true, oauth.ScopeAPIs, oauth.ScopeApplications)
 
 var (
 	errNoDryRun = httpapi.NewProblem(fasthttp.StatusGone, "dry_run_unknown", "",
@@ -110,7 +110,9 @@ type dryRunGroup struct {
 
 func dryRunGroupOf(c *access.Caller) dryRunGroup {
 	switch {
-	case c.Operator, c.HasScope(oauth.ScopeAdmin), c.HasScope(oauth.ScopeCluster):
+	case c.IsReader():
+		return dryRunGroup{c.Tenant, oauth.ScopeRead}
+	case c.IsAdmin():
 		return dryRunGroup{c.Tenant, oauth.ScopeAdmin}
 	case c.HasScope(oauth.ScopeAPIs):
 		return dryRunGroup{c.Tenant, oauth.ScopeAPIs}
@@ -126,6 +128,9 @@ func (d *DryRuns) hasRoomFor(run *dryRun) bool {
 	ofGroup := slices.DeleteFunc(slices.Clone(d.open), func(other *dryRun) bool { return other.group != run.group })
 	if run.group.scope == oauth.ScopeAdmin {
 		return len(ofGroup) < maxDryRunsOfAdmins
+	}
+	if run.group.scope == oauth.ScopeRead { // the jobs of all pull requests share one token
+		return len(ofGroup) < maxDryRunsOfGroup
 	}
 	isOthers := func(other *dryRun) bool { return other.owner.id != run.owner.id }
 	return len(ofGroup) < maxDryRunsOfGroup && len(slices.DeleteFunc(ofGroup, isOthers)) < maxDryRunsOfDeveloper
@@ -319,7 +324,13 @@ func (d *DryRuns) serve(c *fasthttp.RequestCtx, route *httpapi.Route) error {
 		return errNoDryRun
 	}
 	c.QueryArgs().Del(dryRunParam)
-	return run.serve(c, route)
+	if err := run.serve(c, route); err != nil {
+		return err
+	}
+	if caller.IsReader() && route.Method != "GET" {
+		return access.HideGeneratedSecrets(c)
+	}
+	return nil
 }
 
 // serve passes a request to the fork's handler for the route.

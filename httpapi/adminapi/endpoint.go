@@ -36,6 +36,7 @@ type endpoint struct {
 	apiScope     bool          // the scope oauth.ScopeAPIs is sufficient
 	anyScope     bool          // any of managementScopes is sufficient
 	backupToken  bool          // a backup-only token is sufficient
+	onlyReads    bool          // it changes nothing although it is no GET, so readers may call it
 	revokes      bool          // see httpapi.Route.Revokes
 	serve        func(r *request) error
 }
@@ -72,14 +73,15 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 }
 
 // acceptedScopes returns the scopes that give access to the endpoint. Any one of them is enough.
-func (e *endpoint) acceptedScopes() []string {
+func (a *api) acceptedScopes(e *endpoint) []string {
 	if e.anyScope {
 		return managementScopes
 	}
+	admitsReaders := e.method == "GET" && !e.backupToken || e.onlyReads || a.DryRuns.IsInFork
 	if e.apiScope {
-		return []string{oauth.ScopeAdmin, oauth.ScopeCluster, oauth.ScopeAPIs}
+		return access.Scopes(admitsReaders, oauth.ScopeAPIs)
 	}
-	return []string{oauth.ScopeAdmin, oauth.ScopeCluster}
+	return access.Scopes(admitsReaders)
 }
 
 func (a *api) serve(e *endpoint, r *request) error {
@@ -136,7 +138,13 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if e.method == "GET" {
 		r.Response.Header.Set(appliedIndex, strconv.FormatUint(r.view.Index(), 10))
 	}
-	return e.serve(r)
+	if err := e.serve(r); err != nil {
+		return err
+	}
+	if r.caller.IsReader() && strings.HasPrefix(e.path, clientsPath) {
+		return access.HideStatements(r.RequestCtx)
+	}
+	return nil
 }
 
 // parseQuery parses the query and rejects parameters that the endpoint does not declare. This catches typos
@@ -209,7 +217,7 @@ func (a *api) recheckAccess(r *request) error {
 func (a *api) recheckInView(r *request) (err error) {
 	callers := a.newAuthenticator()
 	callers.AdmitBackupTokens = r.endpoint.backupToken
-	if r.caller, err = callers.RecheckCaller(r.view, r.presented, r.endpoint.acceptedScopes()...); err != nil {
+	if r.caller, err = callers.RecheckCaller(r.view, r.presented, a.acceptedScopes(r.endpoint)...); err != nil {
 		return err
 	}
 	if r.caller == nil {

@@ -173,7 +173,7 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 
 // checkUnused refuses the hash of a credential that is in use or has been replaced.
 func checkUnused(v *state.View, hash [32]byte) error {
-	if v.GatewayByCredential(hash) != nil || v.AdminToken(hash) != nil {
+	if v.GatewayByCredential(hash) != nil || v.AdminOrBackupToken(hash) != nil {
 		return conflictError("conflict", "credential", "this credential is in use already; choose another")
 	}
 

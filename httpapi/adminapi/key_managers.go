@@ -33,7 +33,10 @@ func (a *api) keyManagerEndpoints() []endpoint {
 		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, serve: a.discoverKeyManager},
 		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: keymanagers.CheckTimeout, serve: a.checkKeyManagerServer},
 		{method: "POST", path: itemPath + "/check/sign-in", tenanted: true, timeout: keymanagers.CheckTimeout, serve: a.beginCheckSignIn},
-		{method: "POST", path: itemPath + "/permissions/preview", tenanted: true, timeout: checkTimeout, serve: a.previewPermissions},
+		{
+			method: "POST", path: itemPath + "/permissions/preview", tenanted: true, onlyReads: true, timeout: checkTimeout,
+			serve: a.previewPermissions,
+		},
 		{method: "POST", path: itemPath + "/notify-credential", tenanted: true, idempotent: true, serve: a.createNotifyCredential},
 		a.signalsEndpoint(signals.KeyManagers),
 		{method: "GET", path: "/admin/v1/connectors", tenanted: true, stale: true, serve: a.listConnectors},

@@ -18,11 +18,11 @@ import (
 // previewEndpoints returns the dry-run endpoints, which report the result of a change without making it.
 func (a *api) previewEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: "/admin/v1/revocations/preview", tenanted: true, serve: a.previewRevocation},
-		{method: "POST", path: "/admin/v1/claims/preview", tenanted: true, serve: a.previewClaims},
-		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, maxBody: maxClientBody, serve: a.previewClient},
-		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, maxBody: maxClientBody, serve: a.previewChange},
-		{method: "POST", path: clientsPath + "/{id}/token-preview", tenanted: true, serve: a.previewTokens},
+		{method: "POST", path: "/admin/v1/revocations/preview", tenanted: true, onlyReads: true, serve: a.previewRevocation},
+		{method: "POST", path: "/admin/v1/claims/preview", tenanted: true, onlyReads: true, serve: a.previewClaims},
+		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, onlyReads: true, maxBody: maxClientBody, serve: a.previewClient},
+		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, onlyReads: true, maxBody: maxClientBody, serve: a.previewChange},
+		{method: "POST", path: clientsPath + "/{id}/token-preview", tenanted: true, onlyReads: true, serve: a.previewTokens},
 	}
 }
 

@@ -10,13 +10,13 @@ import (
 var errToken = oauth.InvalidToken.Withf("the token is unknown or expired; use an admin token, or an access token with the scope %s", oauth.ScopeAdmin)
 
 func (a *api) newAuthenticator() access.Authenticator {
-	return access.Authenticator{Shared: a.Shared, Introspector: a.Introspector, Proofs: a.Proofs, Now: a.Now}
+	return access.Authenticator{Shared: a.Shared, Introspector: a.Introspector, Proofs: a.Proofs, Now: a.Now, IsInDryRun: a.DryRuns.IsInFork}
 }
 
 // authenticateCaller identifies the caller from the presented token. If the token is unknown, it retries with
 // the cluster's latest state. Set fresh to skip the retry when r.view is already up to date.
 func (a *api) authenticateCaller(r *request, presented *tokens.Presented, fresh bool, e *endpoint) (*access.Caller, error) {
-	scopes := e.acceptedScopes()
+	scopes := a.acceptedScopes(e)
 	callers := a.newAuthenticator()
 	callers.AdmitBackupTokens = e.backupToken
 	caller, err := callers.AuthenticateCaller(r.ctx, r.RequestCtx, r.view, presented, scopes...)

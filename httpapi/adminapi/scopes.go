@@ -32,7 +32,9 @@ type scopeBody struct {
 	Audiences    []string            `json:"audiences,omitempty" store:"Audiences"`
 	API          string              `json:"api,omitempty" store:"Api"`
 
-	apiOwner string // set during validation
+	// These are set during validation.
+	apiOwner     string
+	givesReading bool
 }
 
 var scopeFields = storetag.MustMap[scopeBody, state.Scope](clients.ConvertClaimRules)
@@ -40,6 +42,8 @@ var scopeFields = storetag.MustMap[scopeBody, state.Scope](clients.ConvertClaimR
 type roleBody struct {
 	Description  string `json:"description,omitempty"`
 	KeycloakName string `json:"keycloak_name,omitempty"`
+
+	givesReading bool // set during validation
 }
 
 type groupBody struct {
@@ -72,7 +76,7 @@ func scopeCollection() *collection[scopeBody] {
 		},
 		check: checkScope,
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
-			scope := scopeFields.ToRecord(&in.Body, &state.Scope{Tenant: tenant, Name: in.Name})
+			scope := scopeFields.ToRecord(&in.Body, &state.Scope{Tenant: tenant, Name: in.Name, GivesReading: in.Body.givesReading})
 			return &command.PutScope{Expect: expect, Scope: scope, ApiOwner: in.Body.apiOwner}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
@@ -83,7 +87,8 @@ func scopeCollection() *collection[scopeBody] {
 
 func roleCollection() *collection[roleBody] {
 	line := func(s *state.Role) row[roleBody] {
-		return row[roleBody]{s.GetName(), roleBody{s.GetDescription(), s.GetKeycloakName()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+		body := roleBody{Description: s.GetDescription(), KeycloakName: s.GetKeycloakName()}
+		return row[roleBody]{s.GetName(), body, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 
 	return &collection[roleBody]{
@@ -95,18 +100,23 @@ func roleCollection() *collection[roleBody] {
 			s := v.Role(tenant, name)
 			return line(s), s != nil
 		},
-		check: func(_ *request, name string, in *roleBody) error {
+		check: func(r *request, name string, in *roleBody) error {
+			in.givesReading = name == oauth.RoleReader && r.view.Role(r.tenant, name).GetGivesReading()
 			if checkTexts(in.KeycloakName, "", "") != nil {
 				return invalidField("keycloak_name", "1 to 255 bytes without control characters")
 			}
 			return checkTexts(name, "", in.Description)
 		},
 		put: func(tenant string, in *row[roleBody], expect uint64) command.Command {
-			role := &state.Role{Tenant: tenant, Name: in.Name, Description: in.Body.Description, KeycloakName: in.Body.KeycloakName}
+			role := &state.Role{
+				Tenant: tenant, Name: in.Name, Description: in.Body.Description, KeycloakName: in.Body.KeycloakName,
+				GivesReading: in.Body.givesReading,
+			}
 			return &command.PutRole{Expect: expect, Role: role}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
-			if oauth.IsBuiltInRole(name) {
+			isTenantsOwn := name == oauth.RoleReader && !r.view.Role(r.tenant, name).GetGivesReading()
+			if oauth.IsBuiltInRole(name) && !isTenantsOwn {
 				return nil, conflictError("built_in", "", "the role %s is built in and cannot be deleted; take it away from users and groups instead", name)
 			}
 			force, err := r.boolParam("force")
@@ -159,6 +169,7 @@ func checkScope(r *request, name string, in *scopeBody) error {
 	}
 
 	old := r.view.Scope(r.tenant, name)
+	in.givesReading = r.view.IsReadScope(r.tenant, name)
 	if !r.caller.IsAdmin() {
 		in.API = cmp.Or(in.API, old.GetApi())
 		in.apiOwner = r.caller.AsOwner()

@@ -23,12 +23,13 @@ type tenantTokenLine struct {
 	CreatedAt  int64  `json:"created_at"`
 	ExpiresAt  int64  `json:"expires_at,omitempty"` // omitted if the token never expires
 	BackupOnly bool   `json:"backup_only,omitempty"`
+	ReadOnly   bool   `json:"read_only,omitempty"`
 }
 
 func tenantTokenOf(t *state.AdminToken) tenantTokenLine {
 	return tenantTokenLine{
 		ID: t.GetId(), Name: t.GetName(), CreatedAt: toSeconds(t.GetCreatedAt()), ExpiresAt: toSeconds(t.GetExpiresAt()),
-		BackupOnly: t.GetBackupOnly(),
+		BackupOnly: t.GetBackupOnly(), ReadOnly: t.GetReadOnly(),
 	}
 }
 
@@ -52,6 +53,7 @@ func (a *api) createTenantToken(r *request) error {
 		Name       string          `json:"name"`
 		TTL        json.RawMessage `json:"ttl"` // if omitted, the token never expires
 		BackupOnly bool            `json:"backup_only"`
+		ReadOnly   bool            `json:"read_only"`
 	}
 	if err := r.decodeOptional(&in); err != nil {
 		return err
@@ -74,6 +76,9 @@ func (a *api) createTenantToken(r *request) error {
 	if in.BackupOnly && tenant != "" {
 		return invalidField("backup_only", "a backup holds all tenants; create a token of the cluster instead")
 	}
+	if in.BackupOnly && in.ReadOnly {
+		return invalidField("read_only", "a backup holds secrets, which a read-only token never gets; create a token for each purpose")
+	}
 
 	token, err := a.deriveSecret(r.ctx, r.view, "admin token of "+tenant)
 	if err != nil {
@@ -81,7 +86,8 @@ func (a *api) createTenantToken(r *request) error {
 	}
 	now := a.Now()
 	row := &state.AdminToken{
-		Id: hex.EncodeToString(token.hash[:6]), Tenant: tenant, Name: in.Name, CreatedAt: now.UnixMilli(), BackupOnly: in.BackupOnly,
+		Id: hex.EncodeToString(token.hash[:6]), Tenant: tenant, Name: in.Name, CreatedAt: now.UnixMilli(),
+		BackupOnly: in.BackupOnly, ReadOnly: in.ReadOnly,
 	}
 	if ttl > 0 {
 		row.ExpiresAt = now.Add(ttl).UnixMilli()

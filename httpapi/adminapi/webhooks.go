@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/storetag"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/webhooks"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -54,19 +55,38 @@ var webhookFields = storetag.MustMap[webhookBody, state.Webhook]()
 
 func (a *api) webhookEndpoints() []endpoint {
 	const one = webhooksPath + "/{id}"
-	return append(diskEndpoints(a, a.webhookCollection),
+	build := func(forReader bool) []endpoint {
+		return diskEndpoints(a, func(readErr *error) *collection[webhookBody] { return a.webhookCollection(readErr, forReader) })
+	}
+	all := build(false)
+	for i, forReaders := range build(true) {
+		serve := all[i].serve
+		all[i].serve = func(r *request) error {
+			if r.caller.IsReader() {
+				return forReaders.serve(r)
+			}
+			return serve(r)
+		}
+	}
+
+	return append(all,
 		endpoint{method: "POST", path: one + "/secret", tenanted: true, idempotent: true, serve: a.rotateWebhookSecret},
 		endpoint{method: "POST", path: one + "/replay", tenanted: true, idempotent: true, serve: a.replayWebhook},
 		endpoint{method: "POST", path: one + "/test", tenanted: true, timeout: webhooks.Timeout + a.WriteTimeout, serve: a.testWebhook},
 	)
 }
 
-func (a *api) webhookCollection(readErr *error) *collection[webhookBody] {
+func (a *api) webhookCollection(readErr *error, forReader bool) *collection[webhookBody] {
+	urlOf := (*state.Webhook).GetUrl
+	if forReader { // a search must not spell the credential out either
+		urlOf = func(w *state.Webhook) string { return audit.HideURL(w.GetUrl()) }
+	}
 	line := func(v *state.View, w *state.Webhook) row[webhookBody] {
 		body := webhookFields.ToBody(w)
 		status, err := a.describeDelivery(v, w)
 		body.Settings = servertls.SettingsOf(w.GetTls())
 		body.Status = status
+		body.URL = urlOf(w)
 		*readErr = cmp.Or(*readErr, err)
 		return row[webhookBody]{Name: w.GetName(), Body: body, Created: toSeconds(w.GetCreatedAt()), Generation: w.GetGeneration()}
 	}
@@ -76,7 +96,7 @@ func (a *api) webhookCollection(readErr *error) *collection[webhookBody] {
 		rows: func(v *state.View, tenant string) access.Reader[row[webhookBody]] {
 			all, err := v.Webhooks(tenant)
 			*readErr = cmp.Or(*readErr, err)
-			return rowsOf(all, func(w *state.Webhook) row[webhookBody] { return line(v, w) }, (*state.Webhook).GetName, (*state.Webhook).GetUrl)
+			return rowsOf(all, func(w *state.Webhook) row[webhookBody] { return line(v, w) }, (*state.Webhook).GetName, urlOf)
 		},
 		row: func(v *state.View, tenant, name string) (row[webhookBody], bool) {
 			w, err := findWebhook(v, tenant, name)
@@ -156,6 +176,11 @@ func (a *api) checkWebhook(r *request, name string, in *webhookBody) error {
 	}
 	if r.IsPost() {
 		old = nil
+	}
+	if in.URL == audit.HideURL(old.GetUrl()) {
+		in.URL = old.GetUrl()
+	} else if audit.IsHiddenURL(in.URL) {
+		return invalidField("url", "parts of this URL are hidden, as a reader sees it; give the whole URL")
 	}
 	w := webhookFields.ToRecord(in, &state.Webhook{
 		Tenant: r.tenant, Name: name, Secret: old.GetSecret(), FormerSecret: old.GetFormerSecret(), FormerUntil: old.GetFormerUntil(),

@@ -1,7 +1,7 @@
 // Package devapi implements the developer API, which manages applications and their keys at key managers.
 //
 // Callers present an access token with the scope keyraft:applications, or any token that the admin API
-// accepts. Developers see their own applications and those of their groups. Administrators see all of the
+// accepts. Developers see their own applications and those of their groups. Administrators and readers see all of the
 // tenant's applications and those shared by other tenants.
 //
 // Reads are linearizable. Idempotency-Key, cursors, ETag and problem documents work as in the admin API. If a
@@ -160,6 +160,9 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	}
 
 	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
+	if e.method == "GET" || a.Callers.IsInDryRun {
+		scopes = append(scopes, oauth.ScopeRead)
+	}
 	if e.isPublic { // an API's developer reads what she has published
 		scopes = append(scopes, oauth.ScopeAPIs)
 	}

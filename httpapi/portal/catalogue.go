@@ -72,7 +72,7 @@ func (p *Portal) findDeveloper(c *fasthttp.RequestCtx, v *state.View) *applicati
 	if err != nil || !who.SignedIn {
 		return nil
 	}
-	if slices.Contains(who.Scopes, oauth.ScopeAdmin) {
+	if who.ReadOnly || slices.Contains(who.Scopes, oauth.ScopeAdmin) {
 		return &applications.Developer{Tenant: who.Tenant, Admin: true}
 	}
 

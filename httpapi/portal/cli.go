@@ -2,7 +2,6 @@ package portal
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -30,16 +29,21 @@ func (p *Portal) describeCLILogin(c *fasthttp.RequestCtx, v *state.View) error {
 		return errCLIOff
 	}
 
-	if client == nil {
-		_, err := p.Clients.Create(httpapi.Context(c), v, tenant, &clients.Registration{
+	switch scope, gainsScope := scopeOfOwnClient(v, tenant, client); {
+	case client == nil:
+		_, err = p.Clients.Create(httpapi.Context(c), v, tenant, &clients.Registration{
 			ClientID: oauth.CLIClient, ClientName: "Keyraft command line", AuthMethod: string(oauth.AuthNone),
 			AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},
-			ResponseTypes: []string{"code"}, RedirectURIs: []string{"http://127.0.0.1/callback"}, Scope: strings.Join(scopes, " "),
+			ResponseTypes: []string{"code"}, RedirectURIs: []string{"http://127.0.0.1/callback"}, Scope: scope,
 			Author: clients.Author{Name: "keyraft"},
 		})
-		if err != nil && !errors.Is(err, command.Exists) { // another node may have been quicker
-			return err
-		}
+	case gainsScope:
+		reg := clients.FromClient(client).Registration
+		reg.Scope = scope
+		_, err = p.Clients.Update(httpapi.Context(c), v, tenant, oauth.CLIClient, &reg, client.GetGeneration())
+	}
+	if err != nil && !errors.Is(err, command.Exists) && !errors.Is(err, command.Stale) { // another node may have been quicker
+		return err
 	}
 
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, struct {

@@ -214,27 +214,43 @@ func (f form) All(name string) []string { return f[name] }
 // they are allowed to have.
 var scopes = []string{oauth.ScopeAdmin, oauth.ScopeApplications, oauth.ScopeAPIs, oauth.ScopeCluster}
 
+// scopeOfOwnClient returns the scope that the client of the portal or of the command line should have. old is nil for a new one. A client
+// that lets administrators in gets the readers' scope once, so that an administrator can take it away.
+func scopeOfOwnClient(v *state.View, tenant string, old *state.Client) (scope string, isChanged bool) {
+	has := scopes
+	if old != nil {
+		has = old.GetScopes()
+	}
+	admitsOnlyAdmins := slices.Contains(has, oauth.ScopeAdmin) && !slices.Contains(has, oauth.ScopeRead)
+	if admitsOnlyAdmins && !old.GetWasGivenReading() && v.HasReadScope(tenant) {
+		return strings.Join(has, " ") + " " + oauth.ScopeRead, true
+	}
+	return strings.Join(has, " "), false
+}
+
 // ensureClient creates the tenant's portal client, or points it to the issuer. Its other settings are the administrator's.
 // The client has no secret, because every node and backup would have to hold it. Instead, PKCE and a cookie
 // bind the authorization code to the browser.
 func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer string) error {
 	callback := oauth.EndpointURL(issuer, Path) + "/callback"
 	old := v.Client(tenant, oauth.PortalClient)
+	scope, gainsScope := scopeOfOwnClient(v, tenant, old)
 	var err error
 	switch {
 	case old == nil:
 		_, err = p.Clients.Create(ctx, v, tenant, &clients.Registration{
 			ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true,
 			AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},
-			ResponseTypes: []string{"code"}, RedirectURIs: []string{callback}, Scope: strings.Join(scopes, " "),
+			ResponseTypes: []string{"code"}, RedirectURIs: []string{callback}, Scope: scope,
 			Author: clients.Author{Name: "keyraft"},
 		})
 	case old.GetDisabled():
 		return oauth.AccessDenied.Withf("the portal is turned off here: its client %s is disabled", oauth.PortalClient).
 			ShownAs("refusal.portal_off").WithStatus(fasthttp.StatusForbidden)
-	case !slices.Equal(old.GetRedirectUris(), []string{callback}):
+	case gainsScope, !slices.Equal(old.GetRedirectUris(), []string{callback}):
 		reg := clients.FromClient(old).Registration
 		reg.RedirectURIs = []string{callback}
+		reg.Scope = scope
 		_, err = p.Clients.Update(ctx, v, tenant, oauth.PortalClient, &reg, old.GetGeneration())
 	}
 	if errors.Is(err, command.Exists) || errors.Is(err, command.Stale) {

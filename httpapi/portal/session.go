@@ -161,6 +161,9 @@ type sessionInfo struct {
 	Catalogue bool `json:"catalogue,omitempty"` // some APIs can be read without an account
 
 	IsPartner bool `json:"is_partner,omitempty"` // the user who is signed in
+
+	// ReadOnly means that the caller sees what an administrator sees, but is none. Scopes says what she may change all the same.
+	ReadOnly bool `json:"read_only,omitempty"`
 }
 
 // describeVisitor returns the sessionInfo for somebody who is not signed in.
@@ -219,9 +222,13 @@ func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *sessi
 		w.SignedIn = token != nil
 		w.Cluster = token != nil && token.GetTenant() == "" && w.Tenant == tokens.DefaultTenant
 		w.Scopes = scopes
+		if w.ReadOnly = token.GetReadOnly(); w.ReadOnly {
+			w.Scopes = []string{oauth.ScopeRead}
+		}
 		return w, nil
 	}
 
+	w.ReadOnly = slices.Contains(w.Scopes, oauth.ScopeRead) && !slices.Contains(w.Scopes, oauth.ScopeAdmin) && v.HasReadScope(w.Tenant)
 	w.ExpiresIn = max(0, s.Ends-p.Now().Unix())
 	// no signature check: the token comes from our sealed cookie
 	if t, err := verify.Parse(s.Access); err == nil && t.Claims.Principal() == verify.PrincipalUser {

@@ -14,6 +14,9 @@ const OwnScopes = "keyraft:"
 // ScopeAdmin is the scope of access tokens that may use the admin API of their tenant.
 const ScopeAdmin = "keyraft:admin"
 
+// ScopeRead is the scope of access tokens that see what an administrator of their tenant sees, and change nothing.
+const ScopeRead = "keyraft:read"
+
 // ScopeApplications is the scope of access tokens that may manage applications and their
 // keys in the developer portal's API.
 const ScopeApplications = "keyraft:applications"
@@ -24,12 +27,15 @@ const (
 	RoleAPIDeveloper = "api-developer" // ScopeAPIs
 	RoleDeveloper    = "developer"     // ScopeApplications
 	RolePartner      = "partner"       // ScopeApplications, and only what an administrator has opened to partners
+
+	// RoleReader gives ScopeRead. It has a prefix because many tenants, and the servers that they import, have a role "reader".
+	RoleReader = "keyraft-reader"
 )
 
 // IsBuiltInRole reports whether every tenant has the role.
 func IsBuiltInRole(role string) bool {
 	switch role {
-	case RoleAdmin, RoleAPIDeveloper, RoleDeveloper, RolePartner:
+	case RoleAdmin, RoleAPIDeveloper, RoleDeveloper, RolePartner, RoleReader:
 		return true
 	}
 	return false
@@ -85,9 +91,9 @@ func SplitScope(s string) ([]string, error) {
 	return kept, nil
 }
 
-// IsAdminScope reports whether scope lets its holder administer a tenant, the tenant's APIs or the cluster.
+// IsAdminScope reports whether scope lets its holder administer a tenant, the tenant's APIs or the cluster, or read all of a tenant.
 func IsAdminScope(scope string) bool {
-	return scope == ScopeAdmin || scope == ScopeAPIs || scope == ScopeCluster
+	return scope == ScopeAdmin || scope == ScopeAPIs || scope == ScopeCluster || scope == ScopeRead
 }
 
 // IsStandardScope reports whether OpenID Connect Core (§5.4, §11) defines scope.
@@ -103,7 +109,7 @@ func IsStandardScope(scope string) bool {
 // changing its results requires a new feature level.
 func IsBuiltInScope(scope string) bool {
 	switch scope {
-	case ScopeAdmin, ScopeApplications, ScopeAPIs, ScopeCluster:
+	case ScopeAdmin, ScopeApplications, ScopeAPIs, ScopeCluster, ScopeRead:
 		return true
 	}
 	return IsStandardScope(scope)

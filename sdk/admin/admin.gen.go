@@ -5811,6 +5811,9 @@ type TenantToken struct {
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
 	ID        string `json:"id"`
 	Name      string `json:"name"`
+
+	// ReadOnly The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing
+	ReadOnly *bool `json:"read_only,omitzero"`
 }
 
 // TenantTokenList defines model for TenantTokenList.
@@ -5829,7 +5832,10 @@ type TenantTokenMade struct {
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
 	ID        string `json:"id"`
 	Name      string `json:"name"`
-	Token     string `json:"token"`
+
+	// ReadOnly The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing
+	ReadOnly *bool  `json:"read_only,omitzero"`
+	Token    string `json:"token"`
 }
 
 // TenantTokenRequest defines model for TenantTokenRequest.
@@ -5839,6 +5845,9 @@ type TenantTokenRequest struct {
 
 	// Name A name that describes the token's purpose
 	Name string `json:"name,omitzero"`
+
+	// ReadOnly The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing
+	ReadOnly *bool `json:"read_only,omitzero"`
 
 	// TTL Seconds, or a Go duration such as `"10m"`
 	TTL Duration `json:"ttl,omitzero"`

@@ -264,6 +264,8 @@ func redactedValue(f protoreflect.FieldDescriptor, value protoreflect.Value) any
 		return fingerprint(value.Bytes())
 	case f.Kind() == protoreflect.StringKind && state.ClassOf(f).Secrecy == state.Secrecy_CONCEALED:
 		return fingerprint([]byte(value.String()))
+	case f.FullName() == "keyraft.state.v1.Webhook.url":
+		return HideURL(value.String())
 	}
 	return value.Interface()
 }

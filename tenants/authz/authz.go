@@ -49,6 +49,8 @@ const (
 	Notify
 	// Backup allows taking backups, and nothing else.
 	Backup
+	// Survey lets readers see what administrators see. It allows no changes.
+	Survey
 )
 
 // RecentLogin is how long after a login a user may make sensitive changes, in seconds.

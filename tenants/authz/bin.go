@@ -34,11 +34,11 @@ func binEffects(v *state.View, c binCommand) Effect {
 }
 
 // MayTakeFromBin reports whether the caller in ctx may see a deleted record, and undelete or purge it. An administrator may. So may
-// a developer who has deleted it herself, if it would still be hers.
+// a developer who has deleted it herself, if it would still be hers. A reader passes too, but Check refuses her commands.
 func MayTakeFromBin(ctx context.Context, v *state.View, e *state.BinEntry) bool {
 	p, ok := PrincipalFrom(ctx)
 	switch {
-	case !ok || p.Power&administrators != 0:
+	case !ok || p.Power&(administrators|Survey) != 0:
 		return true
 	case !v.WasDeletedBy(e, p.Owner):
 		return false

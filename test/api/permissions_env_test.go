@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"regexp"
 	"slices"
@@ -53,7 +55,10 @@ type permissionEnv struct {
 	made   int
 	shared map[string]pathObject // objects that are only read
 	// refused holds the requests that must not change anything, by request ID.
-	refused map[string]refusedRequest
+	refused   map[string]refusedRequest
+	server    string          // the address that records name as their server's
+	secrets   map[string]bool // all that requests and responses have carried
+	dryWrites int             // that readers have made in dry runs
 }
 
 type refusedRequest struct {
@@ -86,11 +91,14 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 	t.Helper()
 	w := &permissionEnv{
 		t: t, rows: rows, shared: map[string]pathObject{}, refused: map[string]refusedRequest{},
+		server: startServerThatHangsUp(t), secrets: map[string]bool{webhookKey: true, oldHash: true},
 		// Use production mode, which accepts fewer credentials than dev mode.
 		node: apitest.Start(t, map[string]string{
 			"bootstrap": "true", "seal-key-in-data-dir": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0",
+			"outbound-allow": "127.0.0.1/32", "outbound-proxy": "none",
 		}),
 	}
+	w.secrets[w.node.AdminToken()] = true
 	var err error
 	w.minter, err = tokens.NewMinter(w.node.SigningKeys, "permissions")
 	require.NoError(t, err)
@@ -101,6 +109,15 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 		}
 	}
 	return w
+}
+
+func startServerThatHangsUp(t *testing.T) (address string) {
+	t.Helper()
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.Config.ConnState = func(c net.Conn, _ http.ConnState) { _ = c.Close() }
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.Listener.Addr().String()
 }
 
 // writeOffGateways forgets the processes that have polled. The node would otherwise close them during some later
@@ -137,6 +154,7 @@ func (w *permissionEnv) send(method, path, body string, credential ...string) pe
 	}
 	before := w.countChanges()
 	r := NewClient(w.t, w.node.URL, "").Send(method, path, body, header...)
+	w.noteSecrets(body, r.Body)
 	return permissionResult{r.Status, r.Body, r.Header.Get("Location"), r.Header.Get("X-Request-Id"), w.countChanges() - before}
 }
 
@@ -161,6 +179,7 @@ func (w *permissionEnv) newName() string {
 // userKinds lists each kind of user with its role and requested scope.
 var userKinds = map[string]struct{ role, scope string }{
 	"admin":     {"admin", "openid keyraft:admin"},
+	"reader":    {"keyraft-reader", "openid keyraft:read"},
 	"apis":      {"publisher", "openid keyraft:apis"},
 	"developer": {"", "openid keyraft:applications"},
 	"user":      {"", "openid"},
@@ -179,6 +198,8 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	add(&principal{
 		name: "admin-key", tenant: id, bearer: w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"ci"}`)["token"].(string),
 	})
+	readKey := w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"audit","read_only":true}`)
+	add(&principal{name: "read-key", tenant: id, bearer: readKey["token"].(string)})
 	edge := w.mustSend("POST", "/admin/v1/gateways", `{"name":"edge-`+id+`","tenants":["`+id+`"]}`)
 	add(&principal{name: "gateway", tenant: id, bearer: edge["credential"].(string)})
 
@@ -187,7 +208,7 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	w.mustSend("POST", admin+"apis", `{"name":"keyed","subscription":"open"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"read"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"keyraft:apis","roles":["publisher"]}`)
-	w.mustSend("POST", admin+"clients", `{"client_id":"console","scope":"openid keyraft:admin keyraft:apis keyraft:applications"}`)
+	w.mustSend("POST", admin+"clients", `{"client_id":"console","scope":"openid keyraft:admin keyraft:read keyraft:apis keyraft:applications"}`)
 	for name, p := range userKinds {
 		add(w.createUser(id, name, p.role, p.scope))
 	}

@@ -26,7 +26,7 @@ import (
 // A refused request must change nothing. The test sees this in two ways: by the commands that the
 // node proposes during the request, and by the audit log at the end. What a principal may do in
 // their own tenant must be refused to the same kind of principal of another tenant, and for the
-// objects of another tenant.
+// objects of another tenant. permissions_readers_test.go adds what holds for readers.
 func TestPermissions(t *testing.T) {
 	t.Parallel()
 	principals, _, rows := readPermissions(t)
@@ -48,8 +48,10 @@ func TestPermissions(t *testing.T) {
 		for _, name := range principals {
 			w.checkRow(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme}, name, globex)
 		}
+		w.checkInReadersDryRun(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme})
 		w.writeOffGateways()
 	}
+	w.checkReadersSeeNoSecret(acme)
 	w.checkDeniedNotAudited("", acme.path, globex.path)
 }
 
@@ -201,6 +203,7 @@ func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (descrip
 	for _, credential := range w.credentials(r) {
 		body := w.fillPlaceholders(r.row.body, r)
 		a := w.send(r.row.method, path, body, credential...)
+		w.checkReadersAnswer(r, &a)
 		answers = append(answers, a)
 		description = strings.TrimSpace(r.row.method + " " + path + " " + body)
 		if good && w.isPermitted(r, &a) {
@@ -271,6 +274,8 @@ func (w *permissionEnv) fillPlaceholders(text string, r *permissionRequest) stri
 	set("NEW", func() string { return strings.ToUpper(name) })
 	set("object", func() string { return r.object.id })
 	set("api_key", func() string { return r.object.token })
+	set("server", func() string { return w.server })
+	set("webhook_key", func() string { return webhookKey })
 	set("hash", func() string { return oldHash })
 	set("now", func() string { return strconv.FormatInt(time.Now().UnixMilli(), 10) })
 	set("secret", func() string { return r.who.bearer })

@@ -320,7 +320,7 @@ func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
 
 func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 	var name, ttl string
-	var backupOnly bool
+	var backupOnly, readOnly bool
 	cmd := &cobra.Command{
 		Use: strings.Join(append([]string{"create"}, t.tenantArg...), " "), Short: "Create an admin token; it is shown only once",
 		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.tenantArg...),
@@ -328,6 +328,9 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 			body := admin.TenantTokenRequest{Name: name}
 			if backupOnly {
 				body.BackupOnly = &backupOnly
+			}
+			if readOnly {
+				body.ReadOnly = &readOnly
 			}
 			if ttl != "" {
 				body.TTL = ttl
@@ -343,6 +346,7 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 
 	cmd.Flags().StringVar(&name, "name", "", "name that describes the token's purpose (name)")
 	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime, such as 720h; by default the token never expires (ttl)")
+	cmd.Flags().BoolVar(&readOnly, "read-only", false, "let the token read and make dry runs, but get no secret (read_only)")
 	if t.tenantArg == nil {
 		cmd.Flags().BoolVar(&backupOnly, "backup-only", false, "let the token take backups and do nothing else (backup_only)")
 	}
@@ -352,6 +356,7 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 func (t adminTokens) list(dial dialer, example string) *cobra.Command {
 	columns := []column{
 		{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
+		{"READ ONLY", "read_only", nil},
 	}
 	if t.tenantArg == nil {
 		columns = append(columns, column{"BACKUP ONLY", "backup_only", nil})

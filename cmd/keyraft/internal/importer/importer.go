@@ -343,7 +343,7 @@ func (m *Importer) AdminScopeOfRole(ctx context.Context, role string) (string, e
 
 		m.privilegedRoles = map[string]string{
 			oauth.RoleAdmin: oauth.ScopeAdmin, oauth.RoleAPIDeveloper: oauth.ScopeAPIs, oauth.RoleDeveloper: oauth.ScopeApplications,
-			oauth.RolePartner: oauth.ScopeApplications,
+			oauth.RolePartner: oauth.ScopeApplications, oauth.RoleReader: oauth.ScopeRead,
 		}
 		for _, scope := range found.Items {
 			for _, name := range scope.Roles {
