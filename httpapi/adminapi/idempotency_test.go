@@ -87,7 +87,8 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 	require.NoError(t, err)
 
 	a := &api{keys: job, Deps: Deps{
-		View: k.View, Propose: k.Propose, Revoker: revoker, Introspector: introspector, Signing: signing,
+		DryRuns: &DryRuns{},
+		View:    k.View, Propose: k.Propose, Revoker: revoker, Introspector: introspector, Signing: signing,
 		Shared: shared, Now: k.Now, WriteTimeout: 5 * time.Second,
 		Cluster: Cluster{JoinToken: k.joinToken, Status: func() member.Status { return member.Status{NodeID: "n1"} }},
 		Gateways: Gateways{Receipt: func(context.Context, Revocation, time.Duration, func([]Confirmation)) ([]Confirmation, bool) {
