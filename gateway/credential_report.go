@@ -17,7 +17,23 @@ func describeCredentials(cfg config.Gateway) string {
 	}
 
 	production, sandbox := cfg.BackendCredentials()
-	entries := append(listCredentials(production, cfg.Backends), listCredentials(sandbox, cfg.SandboxBackends)...)
+	return joinEntries(append(listCredentials(production, cfg.Backends), listCredentials(sandbox, cfg.SandboxBackends)...))
+}
+
+// describeBackends returns the value of wire.HeaderBackends for valid settings.
+func describeBackends(cfg config.Gateway) string {
+	entries := slices.Clone(cfg.AllowBackend)
+	for _, list := range []func() (map[string]*url.URL, error){cfg.Backends, cfg.SandboxBackends} {
+		backends, _ := list() // they were validated
+		for name := range backends {
+			entries = append(entries, url.QueryEscape(name))
+		}
+	}
+	return joinEntries(entries)
+}
+
+// joinEntries returns wire.AllBackends if the entries do not fit a header.
+func joinEntries(entries []string) string {
 	slices.Sort(entries)
 	if header := strings.Join(slices.Compact(entries), " "); len(header) <= wire.MaxCredentialsHeader {
 		return header

@@ -291,6 +291,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 	}
 	c.Proxy = forwardProxy.ForRequest
 	c.CredentialsFor = describeCredentials(cfg)
+	c.Backends = describeBackends(cfg)
 	c.TrustMCPHeaders = cfg.TrustMCPHeaders
 	c.APIKeyHeaders = cfg.APIKeyHeader
 	if c.BackendKeys, c.BackendCertificates, err = loadBackendKeys(cfg.BackendKeyFile); err != nil {

@@ -26,9 +26,10 @@ type SubscriptionInfo struct {
 	ID  string `json:"id"`
 	API string `json:"api"`
 
-	APIDisabled   bool  `json:"api_disabled,omitempty"` // gateways refuse every call, whatever the state
-	APIDeprecated bool  `json:"api_deprecated,omitempty"`
-	APISunsetAt   int64 `json:"api_sunset_at,omitempty"`
+	APITitle      string `json:"api_title,omitempty"`
+	APIDisabled   bool   `json:"api_disabled,omitempty"` // gateways refuse every call, whatever the state
+	APIDeprecated bool   `json:"api_deprecated,omitempty"`
+	APISunsetAt   int64  `json:"api_sunset_at,omitempty"`
 
 	Application     string `json:"application,omitempty"`
 	ApplicationName string `json:"application_name,omitempty"`
@@ -110,6 +111,7 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 
 	api, _ := v.API(s.GetTenant(), s.GetApi()) // without it, there are no scopes and no plan
 	plan, _ := v.PlanOf(api, s)
+	info.APITitle = api.VersionedTitle()
 	info.APIDisabled = api.GetDisabled()
 	info.APIDeprecated = api.IsDeprecated()
 	info.APISunsetAt = api.GetSunsetAt()

@@ -437,7 +437,7 @@ paths:
       responses:
         '200':
           description: The requested object
-          headers: *no-store
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
@@ -456,6 +456,7 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/KeyId'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
@@ -464,6 +465,7 @@ paths:
           application/json:
             schema: {$ref: '#/components/schemas/ApplicationKeyMembers'}
       responses:
+        '412': {$ref: 'common.yaml#/components/responses/P412'}
         '200':
           description: Updated
           headers: *no-store

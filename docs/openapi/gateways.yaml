@@ -110,6 +110,7 @@ paths:
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
         - $ref: '#/components/parameters/CredentialsFor'
+        - $ref: '#/components/parameters/Backends'
         - $ref: '#/components/parameters/UnreportedSince'
         - $ref: '#/components/parameters/Process'
         - $ref: '#/components/parameters/Start'
@@ -151,6 +152,7 @@ paths:
         - $ref: '#/components/parameters/FailMode'
         - $ref: '#/components/parameters/Bound'
         - $ref: '#/components/parameters/CredentialsFor'
+        - $ref: '#/components/parameters/Backends'
         - $ref: '#/components/parameters/UnreportedSince'
       responses:
         '200':
@@ -564,6 +566,7 @@ components:
     Bound: {name: X-Keyraft-Bound-Ms, in: header, description: "Age of the gateway's head, in milliseconds, at which its fail mode applies", schema: {type: integer, minimum: 1}}
     UnreportedSince: {name: X-Keyraft-Unreported-Since, in: header, description: 'The Unix time since which the gateway has fallen behind with its counts. Statements say so', schema: {type: integer, format: int64}}
     CredentialsFor: {name: X-Keyraft-Credentials-For, in: header, description: 'The backends to which the gateway gives a credential, separated by spaces: names of APIs in percent-encoding, URLs, or `*`', schema: {type: string, maxLength: 2048}}
+    Backends: {name: X-Keyraft-Backends, in: header, description: 'What its reverse proxy serves, separated by spaces: patterns of backends, names of APIs in percent-encoding, or `*`', schema: {type: string, maxLength: 2048}}
   headers:
     Also: {description: The event kinds from `also` that this response includes, schema: {type: string}}
     Age: {description: 'Milliseconds since the leader last confirmed the data of this node, at the time when the request arrived. Add it to the age of your own data', schema: {type: string, pattern: '^[0-9]+$'}}

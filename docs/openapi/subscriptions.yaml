@@ -360,6 +360,7 @@ components:
         api: {type: string}
         api_deprecated: {type: boolean}
         api_sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970'}
+        api_title: {type: string, description: "The API's title in the catalogue, followed by its version. Absent without a title"}
         api_disabled: {type: boolean, description: 'The API is disabled, so gateways refuse every call, whatever the state'}
         application: {type: string, description: Its ID}
         application_name: {type: string}
@@ -423,6 +424,7 @@ components:
       properties:
         api: {type: string, description: Required}
         application: {type: string, description: 'The ID of an application of the tenant, or of one that is shared with it'}
+        application_name: {type: string, description: 'Instead of `application`: a name that exactly one application of the tenant has'}
         client_id: {type: string, description: Instead of an application}
         key_manager: {type: string, description: Of the client. The default is the built-in one}
         state: {type: string, enum: [requested, active, blocked], description: 'The default is active. A block that names neither a key type nor scopes grants nothing once it is lifted'}

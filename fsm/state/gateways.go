@@ -49,7 +49,8 @@ func (i *GatewayInstance) Matches(next *GatewayInstance) bool {
 	sameProcess := i.GetGateway() == next.GetGateway() && i.GetName() == next.GetName() && i.GetStart() == next.GetStart()
 	sameRules := i.GetFailOpen() == next.GetFailOpen() && i.GetBound() == next.GetBound() && i.GetKinds() == next.GetKinds()
 	sameDuty := i.GetStatus() == next.GetStatus() && slices.Equal(i.GetTenants(), next.GetTenants()) && i.GetLinger() == next.GetLinger()
-	return sameProcess && sameRules && sameDuty && slices.Equal(i.GetCredentialsFor(), next.GetCredentialsFor())
+	sameBackends := slices.Equal(i.GetCredentialsFor(), next.GetCredentialsFor()) && slices.Equal(i.GetBackends(), next.GetBackends())
+	return sameProcess && sameRules && sameDuty && sameBackends
 }
 
 // UnknownInstanceID returns the ID of the record that stands for a gateway's unknown processes.

@@ -143,6 +143,7 @@ type GatewayInstance struct {
 	SilentSince    int64                  `protobuf:"varint,13,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"`          // milliseconds; set if it is closed, but may go on for tenants in outage mode
 	Linger         int64                  `protobuf:"varint,14,opt,name=linger,proto3" json:"linger,omitempty"`                                       // milliseconds for which an open connection outlives its check; -1: without end
 	CredentialsFor []string               `protobuf:"bytes,240,rep,name=credentials_for,json=credentialsFor,proto3" json:"credentials_for,omitempty"` // see wire.HeaderCredentials
+	Backends       []string               `protobuf:"bytes,241,rep,name=backends,proto3" json:"backends,omitempty"`                                   // see wire.HeaderBackends
 	Generation     uint64                 `protobuf:"varint,15,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -279,6 +280,13 @@ func (x *GatewayInstance) GetLinger() int64 {
 func (x *GatewayInstance) GetCredentialsFor() []string {
 	if x != nil {
 		return x.CredentialsFor
+	}
+	return nil
+}
+
+func (x *GatewayInstance) GetBackends() []string {
+	if x != nil {
+		return x.Backends
 	}
 	return nil
 }
@@ -462,7 +470,7 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	"created_at\x18\a \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\b \x01(\x04R\n" +
-	"generation\"\xbe\x03\n" +
+	"generation\"\xdb\x03\n" +
 	"\x0fGatewayInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x12\n" +
@@ -480,7 +488,8 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	"expires_at\x18\f \x01(\x03R\texpiresAt\x12!\n" +
 	"\fsilent_since\x18\r \x01(\x03R\vsilentSince\x12\x16\n" +
 	"\x06linger\x18\x0e \x01(\x03R\x06linger\x12(\n" +
-	"\x0fcredentials_for\x18\xf0\x01 \x03(\tR\x0ecredentialsFor\x12\x1e\n" +
+	"\x0fcredentials_for\x18\xf0\x01 \x03(\tR\x0ecredentialsFor\x12\x1b\n" +
+	"\bbackends\x18\xf1\x01 \x03(\tR\bbackends\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x0f \x01(\x04R\n" +
 	"generation\"|\n" +

@@ -336,7 +336,7 @@ func (x *apiImport) planAPI() error {
 	x.noteCopiedBackend(in.Stored.Settings["backend"], body.Backend)
 	x.noteWhatWaits(record)
 	record.CopiedFrom = x.old.GetCopiedFrom()
-	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record)) {
+	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record), x.warnOfRefusedBackends(record)) {
 		x.note(warning)
 	}
 	return nil

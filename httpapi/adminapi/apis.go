@@ -230,6 +230,7 @@ func (r *request) apiRow(stored *state.API) row[apiBody] {
 		b.OwnerName = owner.GetUsername()
 	}
 	b.Warnings = slices.Concat(b.Warnings, r.warnings, warnOfComingVersion(r.view, stored), warnOfConfirmation(r.view, stored))
+	b.Warnings = append(b.Warnings, r.warnOfRefusedBackends(r.ownVersion(stored))...)
 	if stored.GetDisabledByAdmin() && !r.caller.IsAdmin() {
 		b.Warnings = append(b.Warnings, "enabled: an administrator has disabled the API, and only an administrator can enable it")
 	}

@@ -53,9 +53,10 @@ type request struct {
 	query     httpapi.Values
 	now       func() time.Time
 
-	warnings   []string       // about parts of the body that were ignored
-	shownOnce  map[string]any // generated secrets, which a collection adds to its response
-	beforePart func() error   // if set, runs before each part of a streamed response is sent
+	warnings   []string        // about parts of the body that were ignored
+	shownOnce  map[string]any  // generated secrets, which a collection adds to its response
+	beforePart func() error    // if set, runs before each part of a streamed response is sent
+	served     *servedBackends // read once for all rows of a list
 }
 
 const appliedIndex = "X-Keyraft-Applied-Index"

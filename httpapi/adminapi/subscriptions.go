@@ -140,7 +140,8 @@ func (a *api) findHolder(r *request, who subscriber) (string, error) {
 
 func (a *api) createSubscription(r *request) error {
 	var in struct {
-		API string `json:"api"`
+		API             string `json:"api"`
+		ApplicationName string `json:"application_name"`
 		subscriber
 		decision
 	}
@@ -156,6 +157,14 @@ func (a *api) createSubscription(r *request) error {
 	}
 	if !r.mayDecideFor(in.API) { // before an error tells her anything about the subscriber
 		return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "api", "the API %s is not yours", in.API)
+	}
+	if in.ApplicationName != "" {
+		if in.subscriber != (subscriber{}) {
+			return invalidField("application_name", "name the subscriber in one way only")
+		}
+		if in.Application, err = r.findApplicationNamed(in.ApplicationName); err != nil {
+			return err
+		}
 	}
 	s := &state.Subscription{Tenant: r.tenant, Api: in.API}
 	if s.Holder, err = a.findHolder(r, in.subscriber); err != nil {
@@ -183,6 +192,34 @@ func (a *api) createSubscription(r *request) error {
 		return invalidField("client_id", "the tenant has no such client; for one of another server, name its key_manager")
 	}
 	return err
+}
+
+// findApplicationNamed returns the ID of the tenant's one application of that name. Developers choose these names, so it never
+// picks among several.
+func (r *request) findApplicationNamed(name string) (id string, err error) {
+	for query := (state.Query{Limit: 1000, Search: state.NewSearch(name)}); ; {
+		page, next, err := r.view.FindApplications(r.tenant, query)
+		if err != nil {
+			return "", err
+		}
+		for _, app := range page {
+			if app.GetName() != name {
+				continue
+			}
+			if id != "" {
+				return "", invalidField("application_name", "several applications have this name; ask the developer for the ID of hers")
+			}
+			id = app.GetId()
+		}
+		if query.After = next; next == "" {
+			break
+		}
+	}
+
+	if id == "" {
+		return "", invalidField("application_name", "no application has exactly this name; check it, or give the application's ID")
+	}
+	return id, nil
 }
 
 // checkStandsAlone refuses a client for which an application or another agent subscribes.

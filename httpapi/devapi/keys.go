@@ -205,12 +205,17 @@ func (a *api) getKey(r *request) error {
 	if err != nil {
 		return err
 	}
+	r.Response.Header.Set(fasthttp.HeaderETag, access.EntityTag(k.GetGeneration()))
 	return r.writeJSON(fasthttp.StatusOK, a.lineOf(r, &applications.Key{ApplicationKey: k}))
 }
 
 func (a *api) putKey(r *request) error {
 	current, err := a.Applications.Key(r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil {
+		return err
+	}
+	// UpdateKey locks this very version. A key manager cannot replay a change, so a repeat must name the present one too.
+	if _, err := access.IfMatch(r.RequestCtx, current.GetGeneration(), false); err != nil {
 		return err
 	}
 	if err := access.DropReadOnly(r.RequestCtx, a.lineOf(r, &applications.Key{ApplicationKey: current}), keyBody{}); err != nil {

@@ -89,6 +89,7 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	record := q.describe(who, addr)
 	if v.Counters().Level >= 2 && !who.revocationsOnly {
 		record.CredentialsFor = q.credentialsFor
+		record.Backends = q.backends
 	}
 	if who.revocationsOnly && (record.GetFailOpen() || q.bound > maxFeedBound) {
 		return nil, badRequest("", "with a credential for revocations only, send %s: closed and a %s of at most %d; or follow %s",

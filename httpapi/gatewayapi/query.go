@@ -34,6 +34,7 @@ type pollRequest struct {
 	linger     int64 // see wire.Confirmation.LingerMS
 
 	credentialsFor  []string // see wire.HeaderCredentials
+	backends        []string // see wire.HeaderBackends
 	unreportedSince int64    // see wire.HeaderUnreported
 }
 
@@ -76,11 +77,12 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if q.process, err = readProcess(c, values.Get("instance")); err != nil {
 		return nil, err
 	}
-	credentials := c.Request.Header.Peek(wire.HeaderCredentials)
-	if len(credentials) > wire.MaxCredentialsHeader || !utf8.Valid(credentials) {
-		return nil, badRequest("", "%s may have %d bytes of text; send * instead", wire.HeaderCredentials, wire.MaxCredentialsHeader)
+	if q.credentialsFor, err = readEntries(c, wire.HeaderCredentials); err != nil {
+		return nil, err
 	}
-	q.credentialsFor = strings.Fields(string(credentials))
+	if q.backends, err = readEntries(c, wire.HeaderBackends); err != nil {
+		return nil, err
+	}
 	if since := c.Request.Header.Peek(wire.HeaderUnreported); len(since) > 0 {
 		q.unreportedSince, _ = strconv.ParseInt(string(since), 10, 64) // a fault in it must not keep revocations from the gateway
 	}
@@ -88,6 +90,15 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	accept := c.Request.Header.PeekAll(fasthttp.HeaderAccept)
 	q.proto = len(accept) == 1 && string(accept[0]) == wire.TypeProto || prefersProto(string(bytes.Join(accept, []byte(","))))
 	return q, q.parseFailMode(string(c.Request.Header.Peek(wire.HeaderFailMode)), string(c.Request.Header.Peek(wire.HeaderBound)))
+}
+
+// readEntries returns the entries of a header that lists backends.
+func readEntries(c *fasthttp.RequestCtx, header string) ([]string, error) {
+	value := c.Request.Header.Peek(header)
+	if len(value) > wire.MaxCredentialsHeader || !utf8.Valid(value) {
+		return nil, badRequest("", "%s may have %d bytes of text; send * instead", header, wire.MaxCredentialsHeader)
+	}
+	return strings.Fields(string(value)), nil
 }
 
 func badRequest(field, format string, args ...any) error {

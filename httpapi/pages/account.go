@@ -72,6 +72,7 @@ type (
 		Grants            accountList[grantLine]
 		Consents          accountList[consentLine]
 		Agents            accountList[agentLine]
+		AllowedAgents     []agentLine // of other people
 		Authenticator     *factorLine
 		Passkeys          []factorLine
 		CanPasskey        bool
@@ -226,7 +227,7 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 		m.Portal = x.tenantPath("/portal")
 	}
 	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),
-		x.listGrants(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
+		x.listAllowedAgents(m, login.User), x.listGrants(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
 	if err != nil {
 		return err
 	}

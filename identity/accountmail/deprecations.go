@@ -70,7 +70,7 @@ func (s *Service) tellSubscribersOf(ctx context.Context, api *state.API) error {
 		return err
 	}
 
-	news := draft{kind: kindDeprecated, tenant: api.GetTenant(), issuer: issuer, api: api.GetName()}
+	news := draft{kind: kindDeprecated, tenant: api.GetTenant(), issuer: issuer, api: api.GetName(), title: api.VersionedTitle()}
 	news.link = oauth.EndpointURL(issuer, s.cfg.PortalPath) + "/catalogue?api=" + url.QueryEscape(api.GetName())
 	if api.GetSunsetAt() != 0 {
 		news.kind = kindSunset

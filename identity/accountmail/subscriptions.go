@@ -18,6 +18,7 @@ import (
 const (
 	kindRequested = "subscription_requested"
 	kindGranted   = "subscription_approved"
+	kindSandbox   = "subscription_approved_for_sandbox"
 	kindDeclined  = "subscription_declined"
 )
 
@@ -53,6 +54,9 @@ func describeStep(api *state.API, before, after *state.Subscription) string {
 	case !before.IsWaiting():
 		return ""
 	case !before.GetGranted().Covers(api, after.GetGranted()):
+		if after.GetGranted().GetSandboxOnly() {
+			return kindSandbox
+		}
 		return kindGranted
 	case !after.IsWaiting():
 		return kindDeclined
@@ -82,7 +86,8 @@ func (s *Service) tellOfSubscription(ctx context.Context, a *Alert) {
 		mail.person = cmp.Or(asker.GetName(), asker.GetUsername(), after.GetRequester(), app.GetName())
 		notice := requestNotice{after.GetTenant(), api.GetOwner(), mail, "/subscriptions"}
 		s.queueNotice(notice, after.GetRequester())
-	case kindGranted, kindDeclined:
+	case kindGranted, kindSandbox, kindDeclined:
+		mail.title = api.VersionedTitle()
 		s.pointTo(v, asker, mail, "/applications/"+url.PathEscape(id))
 	}
 }

@@ -90,6 +90,7 @@ type draft struct {
 	time     time.Time // when the link expires, when the account changed, or when the API ends
 
 	api, successor, application, person string
+	title                               string // replaces api for a reader who knows the API from the catalogue
 }
 
 // compose fills the facts of d into the text for its kind and language.
@@ -115,8 +116,8 @@ func (s *Service) compose(d draft) mailer.Message {
 	m := mailer.Message{Tenant: d.tenant, Sender: senderOf(tenant), To: d.to, Language: d.language}
 	fill := strings.NewReplacer(
 		"{brand}", cmp.Or(m.Sender, hostOf(d.issuer)), "{issuer}", d.issuer, "{link}", d.link,
-		"{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"), "{api}", disarmName(d.api), "{successor}", disarmName(d.successor),
-		"{application}", disarmName(d.application), "{person}", disarmName(d.person),
+		"{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"), "{api}", disarmName(cmp.Or(d.title, d.api)),
+		"{successor}", disarmName(d.successor), "{application}", disarmName(d.application), "{person}", disarmName(d.person),
 	)
 	for i := range paragraphs {
 		paragraphs[i] = fill.Replace(paragraphs[i])

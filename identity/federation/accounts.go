@@ -210,7 +210,12 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	return err
 }
 
-// admitAndLink links the account at the provider to the user, unless the provider's SCIM sources keep it out.
+// errHasOwnAccount refuses a link that would take the only way in from the account that earlier logins have created.
+var errHasOwnAccount = oauth.InvalidRequest.
+	With("that account has an account of its own here, which connecting would cut off; ask an administrator to delete that first").
+	ShownAs("refusal.connect_has_account")
+
+// admitAndLink links the account at the provider to the user, unless the provider's SCIM sources keep it out, or it has an account here.
 func (l *Broker) admitAndLink(ctx context.Context, v *state.View, user *state.User, a *ExternalLogin) error {
 	sources, err := sourcesOf(v, a.Provider)
 	if err != nil {
@@ -218,6 +223,14 @@ func (l *Broker) admitAndLink(ctx context.Context, v *state.View, user *state.Us
 	}
 	if err := l.checkAdmitted(ctx, a, sources, user); err != nil {
 		return err
+	}
+
+	created, err := l.cfg.Users.FindProvisioned(v, user.GetTenant(), a.Provider.GetId(), a.externalID)
+	if err != nil {
+		return err
+	}
+	if created != nil && !isOnlyNotJoined(created) {
+		return errHasOwnAccount
 	}
 	return l.storeLink(ctx, user, a)
 }

@@ -46,6 +46,7 @@ type client struct {
 	maxStaleness string // Config.MaxStaleness in milliseconds
 
 	credentialsFor  string       // Config.CredentialsFor
+	backends        string       // Config.Backends
 	unreportedSince atomic.Int64 // see wire.HeaderUnreported
 }
 
@@ -82,7 +83,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 		},
 		credential: cred, instance: cfg.Instance, process: process, probeLimit: cfg.pace.limit,
 		failMode: string(cfg.FailMode), maxStaleness: strconv.FormatInt(cfg.MaxStaleness.Milliseconds(), 10),
-		credentialsFor: cfg.CredentialsFor,
+		credentialsFor: cfg.CredentialsFor, backends: cfg.Backends,
 	}, nil
 }
 
@@ -133,6 +134,9 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		}
 		if c.credentialsFor != "" {
 			req.Header.Set(wire.HeaderCredentials, c.credentialsFor)
+		}
+		if c.backends != "" {
+			req.Header.Set(wire.HeaderBackends, c.backends)
 		}
 
 		resp, err := c.http.Do(req.WithContext(ctx))

@@ -56,6 +56,8 @@ type Config struct {
 
 	// CredentialsFor is the value of wire.HeaderCredentials, or "".
 	CredentialsFor string
+	// Backends is the value of wire.HeaderBackends, or "".
+	Backends string
 
 	// FailMode defaults to FailClosed.
 	FailMode FailMode

@@ -4857,6 +4857,9 @@ type Subscription struct {
 	// APISunsetAt When the API ends, in seconds since 1970
 	APISunsetAt *int64 `json:"api_sunset_at,omitzero"`
 
+	// APITitle The API's title in the catalogue, followed by its version. Absent without a title
+	APITitle string `json:"api_title,omitzero"`
+
 	// Application Its ID
 	Application     string `json:"application,omitzero"`
 	ApplicationName string `json:"application_name,omitzero"`
@@ -4979,6 +4982,9 @@ type SubscriptionMembers struct {
 
 	// Application The ID of an application of the tenant, or of one that is shared with it
 	Application string `json:"application,omitzero"`
+
+	// ApplicationName Instead of `application`: a name that exactly one application of the tenant has
+	ApplicationName string `json:"application_name,omitzero"`
 
 	// ClientID Instead of an application
 	ClientID string `json:"client_id,omitzero"`

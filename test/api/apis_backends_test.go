@@ -66,6 +66,27 @@ func startBackend(t *testing.T, name string) string {
 	return server.URL
 }
 
+func TestAnAPIWarnsOfABackendThatNoGatewayAllows(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	allowed := startBackend(t, "allowed")
+	warnings := func(name string) string {
+		return fmt.Sprint(s.Expect(200, "GET", "/admin/v1/apis/"+name, nil).JSON["warnings"])
+	}
+	for name, backend := range map[string]string{"near": allowed, "far": "http://far.example", "replaced": "http://replaced.example"} {
+		s.create("apis", object{"name": name, "context": "/" + name, "backend": backend})
+	}
+	assert.NotContains(t, warnings("far"), "gateway", "there is no reverse proxy yet")
+
+	s.runGateway(map[string]string{"proxy-listen": "127.0.0.1:0", "allow-backend": allowed, "backend": "replaced=" + allowed})
+	assert.Contains(t, warnings("far"), "backend: no running gateway allows this address")
+	assert.NotContains(t, warnings("near"), "gateway")
+	assert.NotContains(t, warnings("replaced"), "gateway")
+
+	s.Expect(200, "PATCH", "/admin/v1/apis/near", object{"sandbox": true, "sandbox_backend": "http://far.example"})
+	assert.Contains(t, warnings("near"), "sandbox_backend: no running gateway allows this address")
+}
+
 // getCurrent returns the body of a proxied call, or else the reason for its refusal, once the gateways know all earlier changes.
 func (s *fixture) getCurrent(proxy *Client, path string) string {
 	s.t.Helper()

@@ -106,6 +106,42 @@ func TestBothSidesOfARequestGetAMail(t *testing.T) {
 	s.expectNoMail("root@example.com", "pia@example.com", "tom@example.com", "clerk@example.com", "ann@example.com")
 }
 
+func TestAnApprovalForTheSandboxIsMailedAsSuch(t *testing.T) {
+	testsuite.Join(t, "mail")
+	t.Parallel()
+	s := newSignUpFixture(t, `{"grant_types":["password","client_credentials"]}`)
+	ann := s.signInAsDeveloper("ann", object{"email": "ann@example.com"})
+	s.create("apis", object{"name": "ord-2", "title": "Orders", "version": "v2", "sandbox": true})
+	asked := ann.Expect(201, "POST", subscriptions, object{"application": path.Base(ann.createApp("Shop")), "api": "ord-2"})
+	assert.Equal(t, "Orders v2", asked.Field("api_title"))
+
+	s.Expect(200, "PATCH", "/admin/v1/subscriptions/"+asked.Field("id"), object{"state": "active", "key_type": "SANDBOX"})
+	mail := s.smtp.Next(t, "ann@example.com")
+	assert.Regexp(t, "^Your request for Orders v2 at .* is approved for the sandbox only$", mail.Subject)
+	assert.Contains(t, mail.Body, "production keys are refused")
+}
+
+func TestAnAPIDeveloperSubscribesAnApplicationByItsName(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	pia := s.createAPIDeveloper("pia")
+	pia.Expect(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	s.confirmAPIs("orders")
+	ann, bob := s.signInAsDeveloper("ann", object{}), s.signInAsDeveloper("bob", object{})
+	shop := path.Base(ann.createApp("Shop"))
+	bob.createApp("Shop 2")
+	ann.createApp("Till")
+	bob.createApp("Till")
+	subscribe := func(status int, name string) object {
+		return pia.Expect(status, "POST", "/admin/v1/subscriptions", object{"api": "orders", "application_name": name}).JSON
+	}
+
+	assert.Contains(t, subscribe(400, "Till")["detail"], "several applications")
+	assert.Contains(t, subscribe(400, "Sho")["detail"], "no application")
+	pia.Expect(400, "POST", "/admin/v1/subscriptions", object{"api": "orders", "application_name": "Shop 2", "application": shop})
+	assert.Equal(t, shop, subscribe(201, "Shop")["application"])
+}
+
 func TestAdministratorsGetAMailWhenAnAPIWaits(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()

@@ -28,6 +28,22 @@ func (p *fakeProvider) onlyOneOfAlice(list string) object {
 	return items[0].(object)
 }
 
+func TestConnectingStrandsNoAccount(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, object{"provision": true})
+	p.respond(p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp")), object{"sub": "1", "preferred_username": "erin"})
+	own := "/admin/v1/users/" + p.userID("corp/erin")
+
+	p.Browser = p.newBrowser()
+	assert.Contains(t, p.beginConnecting()().Text, "has an account of its own here")
+	assert.Empty(t, p.Expect(200, "GET", "/admin/v1/users/"+p.userID("alice")+"/credentials", nil).JSON["items"])
+
+	p.Expect(204, "DELETE", own, nil)
+	p.Browser = p.newBrowser()
+	expectAccountPage(t, p.beginConnecting()())
+	assert.Equal(t, "external", p.onlyOneOfAlice("credentials")["kind"])
+}
+
 func TestUnlinkingDoesNotLengthenASession(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)

@@ -225,6 +225,20 @@ func TestAnOpaqueTokenOfAKeyIsRevokedAtItsServerToo(t *testing.T) {
 	})
 }
 
+func TestAKeysEditCountsOnlyForTheVersionThatItNames(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
+	ann := s.signInAsDeveloper("ann", object{})
+	keys := ann.createApp("Shop") + "/keys"
+	key := keys + "/" + ann.Expect(201, "POST", keys, object{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}).Field("id")
+	seen := ann.Expect(200, "GET", key, nil).Header.Get("ETag")
+
+	ann.Expect(200, "PUT", key, object{"scopes": []string{"read"}}, "If-Match", seen)
+	ann.Expect(412, "PUT", key, object{"scopes": []string{"write"}}, "If-Match", seen)
+	assert.Equal(t, []any{"read"}, ann.Expect(200, "GET", key, nil).JSON["scopes"])
+}
+
 func TestABuiltInKeyThatNamesAScopeIsToldWhatItLoses(t *testing.T) {
 	t.Parallel()
 	f := newPrepareFixture(t, habits{}, nil, nil)

@@ -102,6 +102,10 @@ const (
 	MaxCredentialsHeader = 2048 // bytes
 )
 
+// HeaderBackends lists what a gateway's reverse proxy serves, so that nodes can warn of a backend that no gateway allows. It has the
+// form and the limit of HeaderCredentials, with patterns for URLs. It names an API if the gateway has a backend of its own for it.
+const HeaderBackends = "X-Keyraft-Backends"
+
 // ParamConfirmed is the query parameter with which a poll confirms fewer events than it has received. A gateway
 // sends it while it is still saving those events, or stopping the streams that they end.
 const ParamConfirmed = "confirmed"

@@ -1,0 +1,1 @@
+import{Sr as e,nn as t,tn as n}from"./index.js";var r=e(),i=({of:e,list:i})=>r.jsxs(t,{children:[Object.entries(e).map(([e,t])=>r.jsx(n,{path:e,children:({id:e=``,keyId:n=``})=>r.jsx(t,{id:decodeURIComponent(e),keyId:decodeURIComponent(n)})},e)),r.jsx(n,{children:r.jsx(i,{})})]});export{i as t};
