@@ -73,7 +73,7 @@ test('drafts and versions', async (t) => {
     await pia.picture('versions-05-losses')
     assert.equal((await admin('GET', '/apis/maps')).deprecated, undefined)
     await question.getByRole('button', { name: /^End access on .*2099/ }).click()
-    await pia.main.getByText(/It refuses every call from .*2099/).waitFor()
+    await pia.main.getByText(/From .*2099.*, it refuses every call/).waitFor()
 
     await ada.go('/catalogue?api=maps', 'maps')
     await ada.main.getByRole('link', { name: 'maps-v2' }).waitFor()

@@ -1,4 +1,4 @@
-import { Badge, Button, Checkbox, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { Badge, Checkbox, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Route, Switch as Routes } from 'wouter'
 import { call } from '../api/client'
@@ -11,6 +11,7 @@ import { Dialog } from '../parts/dialog'
 import { useEdit } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Page, Section, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
@@ -44,9 +45,9 @@ const All = () => {
   const [making, make] = useState<'scope' | 'role' | 'group'>()
   const shut = () => make(undefined)
   const add = (kind: NonNullable<typeof making>) => (
-    <Button size="xs" onClick={() => make(kind)}>
+    <WriteButton size="xs" onClick={() => make(kind)}>
       {t(`access.new_${kind}`)}
-    </Button>
+    </WriteButton>
   )
   const New = making && { scope: Scope, role: Role, group: Group }[making]
   return (

@@ -1,4 +1,4 @@
-import { Alert, Anchor, Button, Group, Text, TextInput } from '@mantine/core'
+import { Alert, Anchor, Group, Text, TextInput } from '@mantine/core'
 import { useEffect, useRef, useState, type ReactNode } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call, streamWrite } from '../api/client'
@@ -10,6 +10,7 @@ import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { fewRows, Listing, Rows } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { Picker, ScopesPicker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
@@ -69,9 +70,9 @@ const useStop = () => {
 
 /** Stop is a button that acts at once, without a dialog: a stop is urgent, and an agent can be resumed. */
 const Stop = ({ label, of, onClick, disabled }: { label: string; of: string; onClick: () => void; disabled: boolean }) => (
-  <Button color="red" variant="subtle" size="compact-sm" aria-label={`${label}: ${of}`} onClick={onClick} disabled={disabled}>
+  <WriteButton color="red" variant="subtle" size="compact-sm" aria-label={`${label}: ${of}`} onClick={onClick} disabled={disabled}>
     {label}
-  </Button>
+  </WriteButton>
 )
 
 const Status = ({ of }: { of: Agent }) => {
@@ -111,7 +112,11 @@ const All = () => {
   const [making, setMaking] = useState(false)
   const [person, setPerson] = useState('')
   return (
-    <Page title={t('agents.title')} intro={t('agents.intro')} actions={<Button onClick={() => setMaking(true)}>{t('agents.new')}</Button>}>
+    <Page
+      title={t('agents.title')}
+      intro={t('agents.intro')}
+      actions={<WriteButton onClick={() => setMaking(true)}>{t('agents.new')}</WriteButton>}
+    >
       {stop.outcome}
       <Listing
         of={['agents']}
@@ -155,9 +160,9 @@ const All = () => {
       <Section title={t('agents.stop_person')} intro={t('agents.stop_person_help')}>
         <Group align="flex-end">
           <Picker of="users" label={t('agents.person')} value={person} onChange={setPerson} />
-          <Button color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>
+          <WriteButton color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>
             {t('agents.stop_all')}
-          </Button>
+          </WriteButton>
         </Group>
       </Section>
       <New opened={making} onClose={() => setMaking(false)} />
@@ -252,9 +257,9 @@ const One = ({ id }: { id: string }) => {
         <>
           <RevokeThese of={{ client_id: agent.id }} />
           {/* It stays, so that no other button moves under the pointer. */}
-          <Button color="red" disabled={stop.running || agent.status !== 'active'} onClick={() => stop.agent(agent.id)}>
+          <WriteButton color="red" disabled={stop.running || agent.status !== 'active'} onClick={() => stop.agent(agent.id)}>
             {t('agents.stop_this')}
-          </Button>
+          </WriteButton>
           <Delete
             back={back}
             title={agent.name}
@@ -271,9 +276,9 @@ const One = ({ id }: { id: string }) => {
           {stop.outcome}
           {agent.status === 'stopped' && (
             <Group>
-              <Button variant="default" {...resume.button()}>
+              <WriteButton variant="default" {...resume.button()}>
                 {t('agents.resume')}
-              </Button>
+              </WriteButton>
             </Group>
           )}
         </>
@@ -303,7 +308,7 @@ const One = ({ id }: { id: string }) => {
             <Owner of={agent} />
           </Text>
           {agent.owner_name && (
-            <Button
+            <WriteButton
               color="red"
               variant="light"
               disabled={stop.running}
@@ -313,7 +318,7 @@ const One = ({ id }: { id: string }) => {
               styles={{ label: { whiteSpace: 'normal' } }}
             >
               {t('agents.stop_all_of', { name: owner })}
-            </Button>
+            </WriteButton>
           )}
         </Group>
       </Section>

@@ -1,8 +1,9 @@
-import { Alert, Badge, Box, NativeSelect, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
+import { Alert, Badge, NativeSelect, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
 import { useContext, type ReactNode } from 'react'
 import type { components } from '../api/schema'
 import type { useForm } from '../parts/form'
 import { MissingNames } from '../parts/missing'
+import { ReadOnly } from '../parts/offer'
 import { Section, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { PlanFields } from '../parts/plans'
@@ -245,19 +246,17 @@ export const Yours = ({ of }: { of: { owner?: string } }) => {
   )
 }
 
-/** OwnerOnly stacks the sections of an API's form, and disables them unless `isOwner` is true. */
+/** OwnerOnly disables an API's form, and says why, unless `isOwner` is true. */
 export const OwnerOnly = ({ isOwner, children }: { isOwner: boolean; children: ReactNode }) => {
   const t = useText()
   return (
-    <Box component="fieldset" disabled={!isOwner} p={0} m={0} bd={0} miw={0}>
-      <Stack>
-        {!isOwner && (
-          <Alert color="blue" role="note">
-            {t('subs.not_yours')}
-          </Alert>
-        )}
-        {children}
-      </Stack>
-    </Box>
+    <ReadOnly when={!isOwner}>
+      {!isOwner && (
+        <Alert color="blue" role="note">
+          {t('subs.not_yours')}
+        </Alert>
+      )}
+      {children}
+    </ReadOnly>
   )
 }

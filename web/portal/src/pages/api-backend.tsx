@@ -1,7 +1,6 @@
 import {
   Alert,
   Badge,
-  Button,
   Group,
   SimpleGrid,
   Stack,
@@ -21,7 +20,9 @@ import { useAct } from '../parts/act'
 import { DurationInput } from '../parts/duration'
 import { Failure } from '../parts/failure'
 import type { useForm } from '../parts/form'
+import { labelOf } from '../parts/labels'
 import { Rows } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { numberOf } from '../parts/parse'
 import { Section } from '../parts/parts'
 import { managerName } from '../parts/references'
@@ -128,32 +129,6 @@ export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
   )
 }
 
-/** fieldLabels holds the labels of the settings that wait most often. The others are shown by their names in the admin API. */
-const fieldLabels = {
-  context: 'apis.context',
-  address: 'apis.address',
-  backend: 'apis.backend_url',
-  sandbox_backend: 'apis.sandbox_backend',
-  audience: 'catalogue.audience',
-  scopes: 'apis.scopes',
-  key_managers: 'managers.title',
-  subscription: 'subs.policy',
-  sandbox: 'subs.sandbox',
-  succeeds: 'apis.succeeds',
-  keep_host: 'apis.keep_host',
-  pass_identity: 'apis.pass_identity',
-  pass_preflights: 'apis.pass_preflights',
-  open_to: 'subs.open_to',
-  any_audience: 'subs.any_audience',
-  version: 'cluster.version',
-  claim_headers: 'apis.claim_headers',
-  token_header: 'apis.token_header',
-  access_tokens: 'apis.access_tokens',
-  partners: 'catalogue.partners',
-  public_docs: 'catalogue.public_docs',
-  allow_cookies: 'apis.cookies',
-} as const
-
 /** Difference sets what is in force beside what waits. Of a new API, nothing is in force. */
 const Difference = ({ of, isNew }: { of: components['schemas']['APIChange'][]; isNew: boolean }) => {
   const t = useText()
@@ -168,7 +143,7 @@ const Difference = ({ of, isNew }: { of: components['schemas']['APIChange'][]; i
         columns={[
           {
             head: t('draft.setting'),
-            cell: (c) => <b>{c.name in fieldLabels ? t(fieldLabels[c.name as keyof typeof fieldLabels]) : c.name}</b>,
+            cell: (c) => <b>{labelOf(t, c.name) ?? c.name}</b>,
           },
           ...(isNew ? [] : [{ head: t('draft.before'), cell: (c: Change) => (c.before ? <del>{textOf(c, c.before)}</del> : '–') }]),
           {
@@ -242,14 +217,14 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
         <Failure error={confirm.error ?? withdraw.error} />
         <Group gap="xs">
           {admin && (
-            <Button size="xs" {...confirm.button()}>
+            <WriteButton size="xs" {...confirm.button()}>
               {t('apis.confirm')}
-            </Button>
+            </WriteButton>
           )}
           {isOwner && seen.has_draft && (
-            <Button size="xs" variant="default" {...withdraw.button()}>
+            <WriteButton size="xs" variant="default" {...withdraw.button()}>
               {t('apis.withdraw')}
-            </Button>
+            </WriteButton>
           )}
         </Group>
       </Stack>

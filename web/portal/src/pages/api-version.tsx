@@ -1,4 +1,4 @@
-import { Button, Text, TextInput } from '@mantine/core'
+import { Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -7,6 +7,7 @@ import { useAct } from '../parts/act'
 import { Dialog } from '../parts/dialog'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 import { AddressFields } from './api-backend'
@@ -19,9 +20,9 @@ export const NewVersion = ({ of }: { of: API }) => {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
-      <Button variant="light" onClick={() => setOpen(true)}>
+      <WriteButton variant="light" onClick={() => setOpen(true)}>
         {t('apis.new_version')}
-      </Button>
+      </WriteButton>
       {isOpen && <NewVersionDialog of={of} onClose={() => setOpen(false)} />}
     </>
   )

@@ -14,7 +14,7 @@ import {
 } from '@mantine/core'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call, Problem } from '../api/client'
+import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
@@ -29,6 +29,7 @@ import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
 import { NextStep } from '../parts/next-step'
+import { WriteButton } from '../parts/offer'
 import { wholeOf, words } from '../parts/parse'
 import { Page, Section, State } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
@@ -85,15 +86,15 @@ const All = () => {
       intro={t('apis.intro')}
       actions={
         <>
-          <Button component={Link} href="/apis/new/import" variant="light">
+          <WriteButton component={Link} href="/apis/new/import" variant="light">
             {t('import.title')}
-          </Button>
-          <Button component={Link} href="/apis/new/mcp" variant="light">
+          </WriteButton>
+          <WriteButton component={Link} href="/apis/new/mcp" variant="light">
             {t('mcp.new')}
-          </Button>
-          <Button component={Link} href="/apis/new">
+          </WriteButton>
+          <WriteButton component={Link} href="/apis/new">
             {t('apis.new')}
-          </Button>
+          </WriteButton>
         </>
       }
     >
@@ -344,15 +345,6 @@ const rowOf = (r: NonNullable<API['operations']>[number]) => ({
 
 type Part = 'operations' | 'access' | 'settings'
 
-const partOf = (field: string): Part =>
-  field.startsWith('operations')
-    ? 'operations'
-    : /^(subscription|open_to|any_audience|plans|default_plan|visib|partners|sandbox|owner|key_managers|audience|access_token_typ)/.test(
-          field,
-        )
-      ? 'access'
-      : 'settings'
-
 /** Edit shows one part of an API's form, or all parts for a new API. */
 const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; part?: Part }) => {
   const exists = Boolean(part)
@@ -441,7 +433,6 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     lists,
     () => exists || go(`/apis/${idOf(v.name)}`),
   )
-  const isElsewhere = save.error instanceof Problem && !shows(partOf(save.error.field))
   const replaceScope = (name: string, by: string) => {
     form.setProblem(undefined)
     form.set(
@@ -458,136 +449,132 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     form.set('sandbox_backend', url)
   }
   return (
-    <Form of={form} act={save}>
-      <OwnerOnly isOwner={isOwner}>
+    <OwnerOnly isOwner={isOwner}>
+      <Form of={form} act={save}>
         {shows('settings') && (
-          <>
-            <Section title={t('managers.about')}>
-              <Stack>
-                <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                  <TextInput
-                    label={t('common.name')}
-                    description={t('apis.name_help')}
-                    required
-                    disabled={exists}
-                    autoFocus={!exists}
-                    data-autofocus
-                    {...form.text('name')}
-                    onChange={(e) => rename(e.currentTarget.value)}
-                  />
-                  <TextInput
-                    label={t('apis.context')}
-                    description={t('apis.context_help')}
-                    placeholder="/orders/{version}"
-                    {...form.text('context')}
-                  />
-                  <TextInput
-                    label={t('apis.address')}
-                    description={t('apis.for_developers')}
-                    placeholder="https://api.example.com/orders"
-                    {...form.text('address')}
-                  />
-                  <TextInput label={t('cluster.version')} {...form.text('version')} />
-                </SimpleGrid>
-                <AddressFields
-                  backend={form.text('backend')}
-                  sandbox={{ ...form.text('sandbox_backend'), onChange: (e) => setSandboxBackend(e.currentTarget.value) }}
+          <Section title={t('managers.about')}>
+            <Stack>
+              <SimpleGrid cols={{ base: 1, sm: 2 }}>
+                <TextInput
+                  label={t('common.name')}
+                  description={t('apis.name_help')}
+                  required
+                  disabled={exists}
+                  autoFocus={!exists}
+                  data-autofocus
+                  {...form.text('name')}
+                  onChange={(e) => rename(e.currentTarget.value)}
                 />
-                {exists && <ForwardingFields form={form} />}
-                <AboutFields form={form} />
-                {!exists && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
-              </Stack>
-            </Section>
-          </>
+                <TextInput
+                  label={t('apis.context')}
+                  description={t('apis.context_help')}
+                  placeholder="/orders/{version}"
+                  {...form.text('context')}
+                />
+                <TextInput
+                  label={t('apis.address')}
+                  description={t('apis.for_developers')}
+                  placeholder="https://api.example.com/orders"
+                  {...form.text('address')}
+                />
+                <TextInput label={t('cluster.version')} {...form.text('version')} />
+              </SimpleGrid>
+              <AddressFields
+                backend={form.text('backend')}
+                sandbox={{ ...form.text('sandbox_backend'), onChange: (e) => setSandboxBackend(e.currentTarget.value) }}
+              />
+              {exists && <ForwardingFields form={form} />}
+              <AboutFields form={form} />
+              {!exists && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
+            </Stack>
+          </Section>
         )}
         {shows('operations') && (
-          <>
-            <Section title={t('apis.operations')} intro={t('apis.operations_help')}>
-              <Stack>
-                {(search || rows.length > mostShown) && (
-                  <TextInput
-                    type="search"
-                    label={t('apis.find')}
-                    description={t('apis.shown', { shown: shown.length, count: rows.length })}
-                    value={search}
-                    onChange={(e) => setSearch(e.currentTarget.value)}
+          <Section title={t('apis.operations')} intro={t('apis.operations_help')}>
+            <Stack>
+              {(search || rows.length > mostShown) && (
+                <TextInput
+                  type="search"
+                  label={t('apis.find')}
+                  description={t('apis.shown', { shown: shown.length, count: rows.length })}
+                  value={search}
+                  onChange={(e) => setSearch(e.currentTarget.value)}
+                />
+              )}
+              {shown.map(({ r, i }) => (
+                <Group key={i} onFocus={() => setEdited(i)} align="flex-end" wrap="wrap">
+                  <NativeSelect
+                    label={t('apis.method')}
+                    data={[...new Set(['*', ...methods, r.method])]}
+                    value={r.method}
+                    onChange={(e) => operation(i, { method: e.currentTarget.value })}
                   />
-                )}
-                {shown.map(({ r, i }) => (
-                  <Group key={i} onFocus={() => setEdited(i)} align="flex-end" wrap="wrap">
-                    <NativeSelect
-                      label={t('apis.method')}
-                      data={[...new Set(['*', ...methods, r.method])]}
-                      value={r.method}
-                      onChange={(e) => operation(i, { method: e.currentTarget.value })}
-                    />
-                    <TextInput
-                      label={t('apis.path')}
-                      placeholder="/{id}"
-                      required
-                      autoFocus={i === added && i > 0}
-                      value={r.path}
-                      onChange={(e) => operation(i, { path: e.currentTarget.value })}
-                      style={{ flex: 1, minWidth: 160 }}
-                    />
-                    <Picker
-                      of="scopes"
-                      several
-                      label={t('apis.scopes')}
-                      placeholder="orders:read"
-                      autoFocus={i === added && i === 0}
-                      disabled={r.public || r.closed}
-                      value={r.public || r.closed ? '' : r.scopes}
-                      onChange={(scopes) => operation(i, { scopes })}
-                      style={{ flex: 1, minWidth: 160 }}
-                    />
-                    <Checkbox {...box(i, 'public', { closed: false })} />
-                    <Checkbox {...box(i, 'closed', { public: false })} />
-                    <Checkbox {...box(i, 'users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} />
-                    {(r.beyond_budget || (Boolean(now.plans?.length) && r.method !== 'GET' && !r.closed)) && (
-                      <Checkbox {...box(i, 'beyond_budget')} />
-                    )}
-                    {r.path === '/' && <Checkbox {...box(i, 'without_slash')} />}
-                    {r.public && (
-                      <>
-                        <Checkbox {...box(i, 'websocket')} />
-                        <TextInput
-                          label={t('apis.rate')}
-                          type="number"
-                          min={1}
-                          w={170}
-                          value={r.limit}
-                          onChange={(e) => operation(i, { limit: e.currentTarget.value })}
-                        />
-                        <NativeSelect
-                          aria-label={t('apis.rate_period')}
-                          data={ratePeriods.map((per) => ({ value: per, label: t(`apis.rate_per.${per}`) }))}
-                          value={r.per}
-                          onChange={(e) => operation(i, { per: e.currentTarget.value as Rate['per'] })}
-                        />
-                      </>
-                    )}
-                    <CloseButton
-                      size="lg"
-                      aria-label={`${t('common.delete')}: ${r.method} ${r.path}`}
-                      onClick={() => form.set('operations', v.operations.toSpliced(i, 1))}
-                    />
-                  </Group>
-                ))}
-                <MissingNames of="scopes" api={v.name} names={scopes} replace={replaceScope} />
-                {form.errorOf('operations') && (
-                  <Text c="red" size="sm" role="alert">
-                    {form.errorOf('operations')}
-                  </Text>
-                )}
-                <Group>
-                  <Button variant="default" onClick={add}>
-                    {t('apis.add')}
-                  </Button>
+                  <TextInput
+                    label={t('apis.path')}
+                    placeholder="/{id}"
+                    required
+                    autoFocus={i === added && i > 0}
+                    value={r.path}
+                    onChange={(e) => operation(i, { path: e.currentTarget.value })}
+                    style={{ flex: 1, minWidth: 160 }}
+                  />
+                  <Picker
+                    of="scopes"
+                    several
+                    label={t('apis.scopes')}
+                    placeholder="orders:read"
+                    autoFocus={i === added && i === 0}
+                    disabled={r.public || r.closed}
+                    value={r.public || r.closed ? '' : r.scopes}
+                    onChange={(scopes) => operation(i, { scopes })}
+                    style={{ flex: 1, minWidth: 160 }}
+                  />
+                  <Checkbox {...box(i, 'public', { closed: false })} />
+                  <Checkbox {...box(i, 'closed', { public: false })} />
+                  <Checkbox {...box(i, 'users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} />
+                  {(r.beyond_budget || (Boolean(now.plans?.length) && r.method !== 'GET' && !r.closed)) && (
+                    <Checkbox {...box(i, 'beyond_budget')} />
+                  )}
+                  {r.path === '/' && <Checkbox {...box(i, 'without_slash')} />}
+                  {r.public && (
+                    <>
+                      <Checkbox {...box(i, 'websocket')} />
+                      <TextInput
+                        label={t('apis.rate')}
+                        type="number"
+                        min={1}
+                        w={170}
+                        value={r.limit}
+                        onChange={(e) => operation(i, { limit: e.currentTarget.value })}
+                      />
+                      <NativeSelect
+                        aria-label={t('apis.rate_period')}
+                        data={ratePeriods.map((per) => ({ value: per, label: t(`apis.rate_per.${per}`) }))}
+                        value={r.per}
+                        onChange={(e) => operation(i, { per: e.currentTarget.value as Rate['per'] })}
+                      />
+                    </>
+                  )}
+                  <CloseButton
+                    size="lg"
+                    aria-label={`${t('common.delete')}: ${r.method} ${r.path}`}
+                    onClick={() => form.set('operations', v.operations.toSpliced(i, 1))}
+                  />
                 </Group>
-              </Stack>
-            </Section>
-          </>
+              ))}
+              <MissingNames of="scopes" api={v.name} names={scopes} replace={replaceScope} />
+              {form.errorOf('operations') && (
+                <Text c="red" size="sm" role="alert">
+                  {form.errorOf('operations')}
+                </Text>
+              )}
+              <Group>
+                <Button variant="default" onClick={add}>
+                  {t('apis.add')}
+                </Button>
+              </Group>
+            </Stack>
+          </Section>
         )}
         {shows('access') && (
           <>
@@ -625,8 +612,8 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
             />
           </>
         )}
-        {isOwner && <Submit error={isElsewhere && save.error} />}
-      </OwnerOnly>
-    </Form>
+        <Submit />
+      </Form>
+    </OwnerOnly>
   )
 }

@@ -1,17 +1,4 @@
-import {
-  Alert,
-  Anchor,
-  Button,
-  Checkbox,
-  Group,
-  NativeSelect,
-  PasswordInput,
-  Stack,
-  TagsInput,
-  Text,
-  Textarea,
-  TextInput,
-} from '@mantine/core'
+import { Alert, Anchor, Checkbox, Group, NativeSelect, PasswordInput, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
@@ -37,6 +24,7 @@ import { KnownSecrets } from '../parts/known-secrets'
 import { Listing, Rows } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
 import { ConnectGatewayNext, useGatewayStep } from '../parts/next-step'
+import { WriteButton } from '../parts/offer'
 import { Copyable, Empty, Page, Section, State, type Back } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { askToEndSecret } from '../parts/question'
@@ -45,7 +33,7 @@ import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Togg
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
 import { Form, Submit } from '../parts/submit'
-import { ApplicationSubscriptions, type Subscription } from '../parts/subscriptions'
+import { ApplicationSubscriptions, titleOf, useSubscriptions, type Subscription } from '../parts/subscriptions'
 import { Warnings } from '../parts/warnings'
 import { keyWork, useWork } from '../parts/work'
 import { duration, moment, units, useText } from '../text/text'
@@ -77,7 +65,11 @@ const All = () => {
   const [, go] = useLocation()
   const [making, setMaking] = useState(false)
   return (
-    <Page title={t('apps.title')} intro={t('apps.intro')} actions={<Button onClick={() => setMaking(true)}>{t('apps.new')}</Button>}>
+    <Page
+      title={t('apps.title')}
+      intro={t('apps.intro')}
+      actions={<WriteButton onClick={() => setMaking(true)}>{t('apps.new')}</WriteButton>}
+    >
       <Suspended />
       <Listing
         of={['applications']}
@@ -166,6 +158,16 @@ const useKeys = (id: string) =>
     queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/keys', { path: { id }, signal })).items,
   })
 
+/** useKeyStates returns a function that tells a key's state, and the APIs that refuse it because they have approved only the sandbox. */
+const useKeyStates = (id: string) => {
+  const active = useSubscriptions(id).data?.filter((s) => s.state === 'active') ?? []
+  return (k: ApplicationKey) => {
+    const refusing = k.key_type === 'PRODUCTION' ? active.filter((s) => s.key_type === 'SANDBOX').map(titleOf) : []
+    const isUseless = k.state === 'created' && refusing.length > 0 && refusing.length === active.length
+    return { state: isUseless ? ('sandbox_only' as const) : k.state, refusing }
+  }
+}
+
 const useApplication = (id: string) => useQuery({ queryKey: ['applications', id], queryFn: ({ signal }) => read(id, signal) })
 
 const One = ({ id }: { id: string }) => {
@@ -188,7 +190,7 @@ const Theirs = ({ a }: { a: Application }) => {
       state={<State on={isActive} yes={t('apps.share.active')} no={t(`apps.share.${a.share ?? 'offered'}`)} />}
       actions={
         <>
-          {!isActive && <Button {...accept.button()}>{t('apps.accept')}</Button>}
+          {!isActive && <WriteButton {...accept.button()}>{t('apps.accept')}</WriteButton>}
           {isActive && <RevokeThese of={{ application: a.id }} />}
           {a.share !== 'ended' && (
             <Danger
@@ -235,6 +237,7 @@ const Ours = ({ a }: { a: Application }) => {
   useOwnServer() // the dialog with the secret needs it at once
   const making = useWork(keyWork(id), async (k: KeyBody, tell: (made: Made) => void) => tell(await register(id, k)), lists)
   const keys = useKeys(id)
+  const stateOf = useKeyStates(id)
   const managers = useManagers(id)
   const made = making.told
   const { admin } = useRights()
@@ -356,13 +359,13 @@ const Ours = ({ a }: { a: Application }) => {
         actions={
           <Group>
             {managers.data?.items.some((m) => m.out_of_band) && (
-              <Button size="xs" variant="default" onClick={() => setDialog('map')}>
+              <WriteButton size="xs" variant="default" onClick={() => setDialog('map')}>
                 {t('apps.map')}
-              </Button>
+              </WriteButton>
             )}
-            <Button size="xs" loading={making.running && !dialog} onClick={() => setDialog('key')}>
+            <WriteButton size="xs" loading={making.running && !dialog} onClick={() => setDialog('key')}>
               {t('apps.new_key')}
-            </Button>
+            </WriteButton>
           </Group>
         }
       >
@@ -387,7 +390,7 @@ const Ours = ({ a }: { a: Application }) => {
               {
                 head: t('common.status'),
                 cell: (k) =>
-                  `${t(`apps.state.${k.state}`)}${k.error ? `: ${k.error}` : ''}${k.not_ready ? `. ${t('apps.not_ready')}` : ''}`,
+                  `${t(`apps.state.${stateOf(k).state}`)}${k.error ? `: ${k.error}` : ''}${k.not_ready ? `. ${t('apps.not_ready')}` : ''}`,
               },
             ]}
           />
@@ -425,9 +428,9 @@ const Sharing = ({ a }: { a: Application }) => {
       intro={t('apps.sharing_help')}
       actions={
         admin && (
-          <Button size="xs" variant="light" onClick={() => setOffering(true)}>
+          <WriteButton size="xs" variant="light" onClick={() => setOffering(true)}>
             {t('apps.share')}
-          </Button>
+          </WriteButton>
         )
       }
     >
@@ -447,9 +450,9 @@ const Sharing = ({ a }: { a: Application }) => {
                   s.state !== 'ended'
                     ? end(t('apps.end_share'), s.tenant, (tenants) => tenants.filter((x) => x !== s.tenant), true)
                     : admin && (
-                        <Button size="compact-sm" variant="subtle" {...again.button(s.tenant)}>
+                        <WriteButton size="compact-sm" variant="subtle" {...again.button(s.tenant)}>
                           {t('apps.share_again')}
-                        </Button>
+                        </WriteButton>
                       ),
               },
             ]}
@@ -553,9 +556,9 @@ const NotReady = ({ of: k, path }: { of: ApplicationKey; path?: KeyPath }) => {
         )}
         <Failure error={prepare.error} />
         {canRetry && path && (
-          <Button size="xs" {...prepare.button(path)}>
+          <WriteButton size="xs" {...prepare.button(path)}>
             {t('apps.again')}
-          </Button>
+          </WriteButton>
         )}
       </Stack>
     </Alert>
@@ -763,7 +766,7 @@ const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKey
             {...form.text('key_type')}
           />
           <KeyFields form={form} manager={manager} />
-          <Submit error={form.errorOf('additional_properties') && create.error} label={t('apps.new_key')} />
+          <Submit label={t('apps.new_key')} />
         </Form>
       )}
     </Dialog>
@@ -839,9 +842,11 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   )
   const manager = managers.data?.items.find((m) => m.name === key.data?.key_manager)
   const server = useServer(manager)
+  const stateOf = useKeyStates(id)
   const toApplication: Back = { ...back, to: at(id), name: application?.name }
   if (!isLoaded(key)) return <Unloaded query={key} title={keyId} back={toApplication} />
   const k = key.data
+  const { state, refusing } = stateOf(k)
   // While the dialog shows a new secret, it shows the receipt too.
   const receipt = renewing.told?.consumer_secret ? undefined : (revoked ?? renewing.told?.revocation)
   const revokeButton = rights.admin ? (
@@ -853,7 +858,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
     <RecordPage
       title={t('apps.keys_of', { name: application?.name ?? '…' })}
       back={toApplication}
-      state={<State on={k.state === 'created'} yes={t('apps.state.created')} no={t(`apps.state.${k.state}`)} />}
+      state={<State on={state === 'created'} yes={t('apps.state.created')} no={t(`apps.state.${state}`)} />}
       actions={
         <>
           {k.consumer_key && revokeButton}
@@ -879,14 +884,14 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
           <Failure error={asking ? undefined : renewing.error} />
           {k.new_secret_waiting && (
             <Group>
-              <Button
+              <WriteButton
                 loading={renewing.running}
                 onClick={() =>
                   void renewing.begin(() => call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path }))
                 }
               >
                 {t('apps.show_secret')}
-              </Button>
+              </WriteButton>
             </Group>
           )}
           {k.state !== 'created' && (
@@ -894,9 +899,9 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
               <Stack align="flex-start">
                 {k.error && <Text size="sm">{k.error}</Text>}
                 <Group>
-                  <Button size="xs" loading={renewing.running} onClick={() => again.mutate(k)}>
+                  <WriteButton size="xs" loading={renewing.running} onClick={() => again.mutate(k)}>
                     {t('apps.again')}
-                  </Button>
+                  </WriteButton>
                   <Danger
                     subtle
                     label={t('apps.clean')}
@@ -910,6 +915,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
               </Stack>
             </Alert>
           )}
+          {refusing.length > 0 && <Warnings of={[t('apps.sandbox_only', { apis: refusing.join(', ') })]} />}
           <NotReady of={k} path={path} />
           {receipt && <Revoked of={receipt} />}
           {asking && (
@@ -965,7 +971,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
         <Section
           title={t('apps.credentials')}
           actions={
-            <Button
+            <WriteButton
               variant="light"
               loading={renewing.running && !asking}
               onClick={() => {
@@ -974,7 +980,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
               }}
             >
               {t('clients.rotate')}
-            </Button>
+            </WriteButton>
           }
         >
           <Stack>
@@ -987,9 +993,9 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
         <Section
           title={t('apps.token')}
           actions={
-            <Button variant="light" {...trial.button()}>
+            <WriteButton variant="light" {...trial.button()}>
               {t('apps.test')}
-            </Button>
+            </WriteButton>
           }
         >
           <Failure error={trial.error} />
@@ -1127,7 +1133,7 @@ const ChangeKey = ({ id, now, manager, show }: { id: string; now: ApplicationKey
     <Section title={t('apps.change_key')}>
       <Form of={form} act={save}>
         <KeyFields form={form} manager={manager} />
-        <Submit error={form.errorOf('additional_properties') && save.error} />
+        <Submit />
       </Form>
     </Section>
   )

@@ -1,4 +1,4 @@
-import { Button, Group, Stack } from '@mantine/core'
+import { Group, Stack } from '@mantine/core'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import { useAct } from '../parts/act'
@@ -7,6 +7,7 @@ import { Danger } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Page, Section } from '../parts/parts'
 import { kinds, type Of } from '../parts/references'
 import { useRights } from '../parts/session'
@@ -83,9 +84,9 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
   return (
     <Stack gap="xs">
       <Group gap="xs" justify="flex-end" wrap="nowrap">
-        <Button size="compact-sm" variant="light" {...undelete.button()} aria-label={`${t('bin.undelete')}: ${entry.name}`}>
+        <WriteButton size="compact-sm" variant="light" {...undelete.button()} aria-label={`${t('bin.undelete')}: ${entry.name}`}>
           {t('bin.undelete')}
-        </Button>
+        </WriteButton>
         <Danger
           subtle
           label={t('bin.purge')}

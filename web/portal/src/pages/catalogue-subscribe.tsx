@@ -138,7 +138,7 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
         {!v.application && (
           <TextInput
             label={t('common.name')}
-            description={t('catalogue.application_help', { api: api.name })}
+            description={t('catalogue.application_help', { api: api.title ?? api.name })}
             required
             data-autofocus
             {...form.text('name')}

@@ -9,6 +9,7 @@ import { Failure } from '../parts/failure'
 import { Listing, Rows, type Asked } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
 import { Markdown, OutsideLink } from '../parts/markdown'
+import { WriteButton } from '../parts/offer'
 import { documentPath, useOperations } from '../parts/openapi'
 import { Copyable, Empty, Loading, Page, Section, type Back } from '../parts/parts'
 import { OfferedPlans } from '../parts/plans'
@@ -216,7 +217,9 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
     <WaysIn />
   ) : (
     developer &&
-    takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
+    takesCallers && (
+      <WriteButton onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</WriteButton>
+    )
   )
   return (
     <Page

@@ -1,4 +1,4 @@
-import { Button, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Route, Switch as Routes, useLocation } from 'wouter'
@@ -16,6 +16,7 @@ import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/exampl
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { Listing } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { numberOf, words } from '../parts/parse'
 import { Copyable, Page, Section, State, type Back } from '../parts/parts'
 import { AudiencePicker, ListPicker, Picker, ScopesPicker } from '../parts/picker'
@@ -65,7 +66,7 @@ const All = () => {
     <Page
       title={t('clients.title')}
       intro={t('clients.intro')}
-      actions={<Button onClick={() => setMaking(true)}>{t('clients.new')}</Button>}
+      actions={<WriteButton onClick={() => setMaking(true)}>{t('clients.new')}</WriteButton>}
     >
       <Listing
         of={['clients']}

@@ -11,6 +11,7 @@ import { Danger, Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { ClusterHealth, GatewayHealth } from '../parts/health'
 import { Rows } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { Copyable, Figure, Loading, Page, Section } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
 import { QuorumWarning, RegionNotes } from '../parts/quorum'
@@ -125,7 +126,7 @@ const Cluster = () => {
     <Page
       title={t('cluster.title')}
       intro={t('cluster.intro')}
-      actions={<Button onClick={() => setJoining(true)}>{t('cluster.join')}</Button>}
+      actions={<WriteButton onClick={() => setJoining(true)}>{t('cluster.join')}</WriteButton>}
     >
       {from !== 'here' && (
         <Lost
@@ -204,14 +205,14 @@ const Cluster = () => {
             cell: (n) => (
               <Group gap={4} justify="flex-end" wrap="nowrap">
                 {n.suffrage === 'nonvoter' && (
-                  <Button size="compact-sm" variant="subtle" {...promote.button(n.id)}>
+                  <WriteButton size="compact-sm" variant="subtle" {...promote.button(n.id)}>
                     {t('cluster.promote')}
-                  </Button>
+                  </WriteButton>
                 )}
                 {n.suffrage === 'voter' && n.state === 'ready' && n.id !== s.leader_id && (
-                  <Button size="compact-sm" variant="subtle" {...transfer.button(n.id)}>
+                  <WriteButton size="compact-sm" variant="subtle" {...transfer.button(n.id)}>
                     {t('cluster.transfer')}
-                  </Button>
+                  </WriteButton>
                 )}
                 {nodes.length > 1 && (
                   <Danger
@@ -484,14 +485,14 @@ const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['S
         </Text>
         <Text size="sm">{t('cluster.snapshot_key')}</Text>
         <Group>
-          <Button variant="light" {...download.button()}>
+          <WriteButton variant="light" {...download.button()}>
             {t('cluster.download')}
-          </Button>
+          </WriteButton>
           <FileButton onChange={setFile}>
             {(props) => (
-              <Button {...props} variant="default">
+              <WriteButton {...props} variant="default">
                 {file?.name ?? t('cluster.restore')}
-              </Button>
+              </WriteButton>
             )}
           </FileButton>
           {file && !planned && <Button {...compare.button(file)}>{t('cluster.restore_compare')}</Button>}

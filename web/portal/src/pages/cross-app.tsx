@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { Anchor, Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
@@ -7,6 +7,7 @@ import { useAct } from '../parts/act'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
@@ -39,9 +40,9 @@ const All = () => {
       title={t('cross.title')}
       intro={t('cross.intro')}
       actions={
-        <Button component={Link} href="/cross-app/new">
+        <WriteButton component={Link} href="/cross-app/new">
           {t('cross.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing

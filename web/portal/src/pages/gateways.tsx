@@ -1,4 +1,4 @@
-import { Button, Checkbox, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Route, Switch as Routes, useSearch } from 'wouter'
@@ -11,6 +11,7 @@ import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Listing, Rows, type Column } from '../parts/listing'
 import { NextStep } from '../parts/next-step'
+import { WriteButton } from '../parts/offer'
 import { Copyable, Empty, Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Delete, RecordPage, Ref, refs, Unloaded } from '../parts/record'
@@ -129,7 +130,7 @@ const All = () => {
     <Page
       title={t('gateways.title')}
       intro={t('gateways.intro')}
-      actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}
+      actions={<WriteButton onClick={() => setMaking(true)}>{t('gateways.new')}</WriteButton>}
     >
       <Listing
         of={['gateways']}

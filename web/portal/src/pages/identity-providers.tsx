@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { base, call } from '../api/client'
 import { useGet } from '../api/queries'
@@ -11,6 +11,7 @@ import { useEdit } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
 import { boundOf, boundToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
+import { WriteButton } from '../parts/offer'
 import { Copyable, Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
@@ -53,9 +54,9 @@ const All = () => {
         title={t('providers.providers')}
         intro={t('providers.providers_help')}
         actions={
-          <Button size="xs" component={Link} href={`${at}/new`}>
+          <WriteButton size="xs" component={Link} href={`${at}/new`}>
             {t('providers.new_provider')}
-          </Button>
+          </WriteButton>
         }
       >
         <Listing
@@ -84,9 +85,9 @@ const All = () => {
         title={t('providers.services')}
         intro={t('providers.services_help')}
         actions={
-          <Button size="xs" component={Link} href={`${at}/new-application`}>
+          <WriteButton size="xs" component={Link} href={`${at}/new-application`}>
             {t('providers.new_service')}
-          </Button>
+          </WriteButton>
         }
       >
         <Stack>

@@ -1,16 +1,4 @@
-import {
-  Anchor,
-  Button,
-  Checkbox,
-  NativeSelect,
-  PasswordInput,
-  SimpleGrid,
-  Stack,
-  Switch,
-  TagsInput,
-  Textarea,
-  TextInput,
-} from '@mantine/core'
+import { Anchor, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
@@ -22,6 +10,7 @@ import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
+import { WriteButton } from '../parts/offer'
 import { lines } from '../parts/parse'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
@@ -55,9 +44,9 @@ const All = () => {
       title={t('issuers.title')}
       intro={t('issuers.intro')}
       actions={
-        <Button component={Link} href="/issuers/new">
+        <WriteButton component={Link} href="/issuers/new">
           {t('issuers.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing

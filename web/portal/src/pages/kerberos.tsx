@@ -1,4 +1,4 @@
-import { Button, Checkbox, FileInput, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { Checkbox, FileInput, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -9,6 +9,7 @@ import { Check } from '../parts/check'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
@@ -41,9 +42,9 @@ const All = () => {
       title={t('kerberos.title')}
       intro={t('kerberos.intro')}
       actions={
-        <Button component={Link} href="/kerberos/new">
+        <WriteButton component={Link} href="/kerberos/new">
           {t('kerberos.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing

@@ -9,6 +9,7 @@ import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Rows } from '../parts/listing'
 import { isObject } from '../parts/merge'
+import { WriteButton } from '../parts/offer'
 import { Section } from '../parts/parts'
 import { useWork } from '../parts/work'
 import { useText } from '../text/text'
@@ -196,9 +197,9 @@ export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
             <Failure error={save.error} />
             {mayChange && (
               <Group mt="xs">
-                <Button size="xs" {...save.button()}>
+                <WriteButton size="xs" {...save.button()}>
                   {t('managers.check_save')}
-                </Button>
+                </WriteButton>
               </Group>
             )}
           </Alert>

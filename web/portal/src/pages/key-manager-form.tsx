@@ -1,6 +1,5 @@
 import {
   Alert,
-  Box,
   Button,
   Checkbox,
   Group,
@@ -143,10 +142,10 @@ const bodyOf = (v: Input['values'], now: Manager) => {
 const namingClaims = ['client_claims', 'user_claims', 'subject_claim'] // changing one refuses the server's earlier tokens
 
 export type Part = 'settings' | 'connection' | 'tokens' | 'developers'
-type Props = { now: Manager; part: Part; connector?: Connector; readOnly: boolean }
+type Props = { now: Manager; part: Part; connector?: Connector }
 
 /** ManagerForm edits one part of a key manager's settings. */
-export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
+export const ManagerForm = ({ now, part, connector }: Props) => {
   const t = useText()
   const form = useEdit(now, valuesOf)
   const save = useAct(
@@ -168,32 +167,27 @@ export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
 
   return (
     <Form of={form} act={save}>
-      <Box component="fieldset" disabled={readOnly} p={0} m={0} bd={0} miw={0}>
-        <Stack>
-          {part === 'settings' && <General form={form} external={now.type !== builtIn} />}
-          {part === 'connection' && (
-            <>
-              <Connection form={form} fields={connector?.connection ?? []} exists />
-              <Endpoints form={form} reloadsAs={now.type} />
-              <PrivateServer form={form} now={now} />
-            </>
-          )}
-          {part === 'tokens' && (
-            <>
-              <Tokens form={form} />
-              <Claims form={form} connector={connector} />
-            </>
-          )}
-          {part === 'developers' && (
-            <>
-              <Developers form={form} exists />
-              <Limits form={form} connector={connector} />
-            </>
-          )}
-          {/* The button repeats an error, because its field may be on another tab. */}
-          {!readOnly && <Submit error={save.error} />}
-        </Stack>
-      </Box>
+      {part === 'settings' && <General form={form} external={now.type !== builtIn} />}
+      {part === 'connection' && (
+        <>
+          <Connection form={form} fields={connector?.connection ?? []} exists />
+          <Endpoints form={form} reloadsAs={now.type} />
+          <PrivateServer form={form} now={now} />
+        </>
+      )}
+      {part === 'tokens' && (
+        <>
+          <Tokens form={form} />
+          <Claims form={form} connector={connector} />
+        </>
+      )}
+      {part === 'developers' && (
+        <>
+          <Developers form={form} exists />
+          <Limits form={form} connector={connector} />
+        </>
+      )}
+      <Submit />
     </Form>
   )
 }
@@ -333,7 +327,7 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
             </Stack>
           )}
         </details>
-        <Submit error={load.error ?? create.error} />
+        <Submit error={load.error} />
       </Stack>
     </Form>
   )

@@ -13,6 +13,7 @@ import { Danger, Once } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { Listing, Rows } from '../parts/listing'
 import { builtIn, idOf } from '../parts/mapping'
+import { ReadOnly, WriteButton } from '../parts/offer'
 import { Loading, Page, Section, State, type Back } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { managerName } from '../parts/references'
@@ -50,9 +51,9 @@ const All = () => {
       title={t('managers.title')}
       intro={t('managers.intro')}
       actions={
-        <Button component={Link} href="/key-managers/new">
+        <WriteButton component={Link} href="/key-managers/new">
           {t('managers.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing
@@ -151,9 +152,9 @@ const Settle = ({ of: e }: { of: components['schemas']['PendingChange'] }) => {
   return (
     <>
       <Group gap={4} justify="flex-end">
-        <Button variant="subtle" size="compact-sm" {...retry.button()}>
+        <WriteButton variant="subtle" size="compact-sm" {...retry.button()}>
           {t('managers.pending_retry')}
-        </Button>
+        </WriteButton>
         <Danger
           subtle
           label={t('managers.pending_forget')}
@@ -197,7 +198,11 @@ const One = ({ id }: { id: string }) => {
   const mayChange = !m.global || (cluster && tenant === 'default')
   const everywhere = m.global && t('managers.delete_global')
   const uses = <Uses of={['managers', id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} />
-  const form = (part: Part) => <ManagerForm part={part} now={m} connector={connector} readOnly={!mayChange} />
+  const form = (part: Part) => (
+    <ReadOnly when={!mayChange}>
+      <ManagerForm part={part} now={m} connector={connector} />
+    </ReadOnly>
+  )
   const offered = offers
     .filter((offer) => m[offer])
     .map((offer) => t(`managers.${offer}`))
@@ -345,9 +350,9 @@ const RemoteScopes = ({ id, mayCopy }: { id: string; mayCopy: boolean }) => {
   const t = useText()
   const sync = useAct((method: 'get' | 'post') => call(method, '/admin/v1/key-managers/{id}/scopes', { path: { id } }), [])
   const button = (method: 'get' | 'post') => (
-    <Button variant="light" {...sync.button(method)}>
+    <WriteButton variant="light" {...sync.button(method)}>
       {t(`managers.scopes_${method}`)}
-    </Button>
+    </WriteButton>
   )
   return (
     <Section
@@ -392,9 +397,9 @@ const NotifyCredential = ({ id }: { id: string }) => {
       title={t('managers.notify')}
       intro={t('managers.notify_help')}
       actions={
-        <Button variant="light" {...make.button()}>
+        <WriteButton variant="light" {...make.button()}>
           {t('managers.notify_make')}
-        </Button>
+        </WriteButton>
       }
     >
       <Failure error={make.error} />

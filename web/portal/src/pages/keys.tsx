@@ -7,6 +7,7 @@ import { useAct } from '../parts/act'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { Loading, Page, Section } from '../parts/parts'
 import { Rotation } from '../parts/rotation'
 import { useRights } from '../parts/session'
@@ -35,9 +36,9 @@ const Keys = () => {
       intro={mayRotate ? t('keys.intro') : `${t('keys.intro')} ${t('keys.who_rotates')}`}
       actions={
         mayRotate && (
-          <Button onClick={() => setAsking(true)} disabled={!keys.data}>
+          <WriteButton onClick={() => setAsking(true)} disabled={!keys.data}>
             {t('keys.rotate')}
-          </Button>
+          </WriteButton>
         )
       }
     >

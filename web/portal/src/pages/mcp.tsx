@@ -111,8 +111,8 @@ export const MCPForm = ({ now }: { now?: API }) => {
     () => now || go(`/apis/${idOf(v.name)}`),
   )
   return (
-    <Form of={form} act={save}>
-      <OwnerOnly isOwner={isOwner}>
+    <OwnerOnly isOwner={isOwner}>
+      <Form of={form} act={save}>
         <Section title={t('mcp.server')}>
           <Stack>
             <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
@@ -214,9 +214,9 @@ export const MCPForm = ({ now }: { now?: API }) => {
           </Stack>
         </Section>
         {now && <OriginFields origins={form.pick('allowed_origins')} cookies={form.flag('allow_cookies')} />}
-        {isOwner && <Submit label={now ? undefined : t('mcp.connect')} />}
-      </OwnerOnly>
-    </Form>
+        <Submit label={now ? undefined : t('mcp.connect')} />
+      </Form>
+    </OwnerOnly>
   )
 }
 

@@ -10,7 +10,7 @@ import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
 import { Loading, Section } from '../parts/parts'
 import { describeLimits } from '../parts/plans'
-import { listSubscriptions, stateColours, type Subscription } from '../parts/subscriptions'
+import { listSubscriptions, stateColours, titleOf, type Subscription } from '../parts/subscriptions'
 import { Task, TaskLink } from '../parts/task'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 
@@ -38,12 +38,13 @@ const readApplications = async (signal: AbortSignal) => {
   const items = await Promise.all(
     list.items.map(async (a) => {
       const path = { id: a.id }
-      const [subscriptions, keys, apiKeys] = await Promise.all([
+      const [whole, subscriptions, keys, apiKeys] = await Promise.all([
+        call('get', '/devportal/v1/applications/{id}', { path, signal }), // the list leaves known_secrets out
         listSubscriptions(a.id, signal),
         call('get', '/devportal/v1/applications/{id}/keys', { path, signal }),
         call('get', '/devportal/v1/applications/{id}/api-keys', { path, signal }),
       ])
-      return { ...a, subscriptions, keys: keys.items, apiKeys: apiKeys.items }
+      return { ...whole, subscriptions, keys: keys.items, apiKeys: apiKeys.items }
     }),
   )
   return { items: items.sort((a, b) => a.name.localeCompare(b.name)), hasMore: Boolean(list.next_cursor) }
@@ -73,10 +74,20 @@ const listExpiring = (t: Texts, a: Application): Todo[] =>
     }
   })
 
+/** listTroubles returns what a developer should know of an application as a whole. */
+const listTroubles = (t: Texts, a: Application) => {
+  const todos = listExpiring(t, a)
+  const about = { note: a.name, to: pageOf(a.id) }
+  if (a.suspended)
+    todos.push({ ...about, text: t(a.enabled === false ? 'home.disabled' : 'home.suspended'), tone: 'red', label: t('home.view') })
+  if (a.known_secrets) todos.push({ ...about, text: t('home.known_secrets'), tone: 'yellow', label: t('home.replace') })
+  return todos
+}
+
 /** listTodos returns what a developer should know of one subscription. */
 const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) => {
   const todos: Todo[] = []
-  const { api } = s
+  const api = titleOf(s)
   for (const l of usage?.limits ?? []) {
     const tone = toneOf(l)
     const note = [a.name, t(`apps.type.${l.key_type}`), t('calls.resets', { when: moment(t, l.resets_at) })].join(' · ')
@@ -90,9 +101,10 @@ const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) => {
       })
   }
 
-  if (s.state === 'declined')
+  if (s.state === 'declined' || s.state === 'blocked')
     todos.push({
-      text: t('home.declined', { api }),
+      text: t(`home.${s.state}`, { api }),
+      tone: s.state === 'blocked' ? 'red' : undefined,
       note: [a.name, s.reason].filter(Boolean).join(' · '),
       to: pageOf(a.id),
       label: t('home.view'),
@@ -102,12 +114,12 @@ const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) => {
   if (s.api_deprecated) {
     const hasEnded = (s.api_sunset_at ?? Infinity) * 1000 <= Date.now()
     const text = t(hasEnded ? 'home.ended' : s.api_sunset_at ? 'home.ends' : 'home.deprecated', { api, time: moment(t, s.api_sunset_at) })
-    todos.push({ text, note: a.name, tone: hasEnded ? 'red' : 'yellow', to: entryPage(api), label: t('home.view_api') })
+    todos.push({ text, note: a.name, tone: hasEnded ? 'red' : 'yellow', to: entryPage(s.api), label: t('home.view_api') })
   } else if (!a.keys.length && !a.apiKeys.length) {
     todos.push({
       text: t('home.no_key', { api }),
       note: a.name,
-      to: keyPage(a.id, api, s.key_type ?? 'PRODUCTION'),
+      to: keyPage(a.id, s.api, s.key_type ?? 'PRODUCTION'),
       label: t('catalogue.get_key'),
     })
   }
@@ -156,7 +168,7 @@ export const OwnApplications = () => {
   const usageOf = (s: Access): Usage | undefined =>
     open.find((one) => one.s === s)?.usage ?? usages[asked.findIndex((one) => one.s === s)]?.data
   const urgency = (todo: Todo) => ['red', 'yellow', undefined].indexOf(todo.tone)
-  const todos = [...all.flatMap(({ a, s }) => listTodos(t, a, s, usageOf(s))), ...data.items.flatMap((a) => listExpiring(t, a))].sort(
+  const todos = [...all.flatMap(({ a, s }) => listTodos(t, a, s, usageOf(s))), ...data.items.flatMap((a) => listTroubles(t, a))].sort(
     (a, b) => urgency(a) - urgency(b),
   )
   const refusals = all
@@ -228,7 +240,7 @@ export const OwnApplications = () => {
                 cell: (r) => (
                   <>
                     <Anchor component={Link} href={usagePage(r.s)}>
-                      {r.s.api}
+                      {titleOf(r.s)}
                     </Anchor>
                     <Text size="xs" c="dimmed" miw="9rem">
                       {r.a.name} · {t(`apps.type.${r.key_type}`)}
@@ -262,7 +274,7 @@ const Subscribed = ({ of: s, usage }: { of: Access; usage?: Usage }) => {
     <Stack gap={6} className="subscribed">
       <Group gap={0}>
         <Text size="sm" fw={500}>
-          {s.api}
+          {titleOf(s)}
         </Text>
         {s.state !== 'active' && (
           <Badge variant="light" color={stateColours[s.state]} autoContrast ml="xs">
@@ -299,7 +311,12 @@ const Subscribed = ({ of: s, usage }: { of: Access; usage?: Usage }) => {
                 {t('calls.left_of', { left: count(t, l.remaining), limit: count(t, l.limit) })}
               </Text>
             </Group>
-            <Progress size="sm" value={(100 * l.remaining) / l.limit} color={tone && `var(--${tone})`} aria-label={`${s.api}: ${name}`} />
+            <Progress
+              size="sm"
+              value={(100 * l.remaining) / l.limit}
+              color={tone && `var(--${tone})`}
+              aria-label={`${titleOf(s)}: ${name}`}
+            />
           </div>
         )
       })}

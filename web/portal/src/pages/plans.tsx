@@ -1,4 +1,4 @@
-import { Anchor, Button, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { Anchor, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
@@ -7,6 +7,7 @@ import { useAct } from '../parts/act'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { wholeOf } from '../parts/parse'
 import { Page, Section, type Back } from '../parts/parts'
 import { describeLimits, limitKinds } from '../parts/plans'
@@ -40,9 +41,9 @@ const All = () => {
       title={t('plans.title')}
       intro={t('plans.intro')}
       actions={
-        <Button component={Link} href="/plans/new">
+        <WriteButton component={Link} href="/plans/new">
           {t('plans.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing

@@ -9,6 +9,7 @@ import { DurationInput } from '../parts/duration'
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { numberOf, wholeOf } from '../parts/parse'
 import { Loading, Page, Section } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
@@ -32,9 +33,9 @@ const Registration = () => {
         title={t('registration.tokens')}
         intro={t('registration.tokens_help')}
         actions={
-          <Button size="xs" onClick={() => setMaking(true)}>
+          <WriteButton size="xs" onClick={() => setMaking(true)}>
             {t('registration.new')}
-          </Button>
+          </WriteButton>
         }
       >
         <Listing

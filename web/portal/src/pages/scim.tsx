@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, Radio, Stack, Switch, Text, TextInput } from '@mantine/core'
+import { Anchor, Checkbox, Radio, Stack, Switch, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -10,6 +10,7 @@ import { Failure } from '../parts/failure'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Copyable, Page, Section, State, type Back } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
@@ -44,9 +45,9 @@ const All = () => {
       title={t('scim.title')}
       intro={t('scim.intro')}
       actions={
-        <Button component={Link} href="/scim/new">
+        <WriteButton component={Link} href="/scim/new">
           {t('scim.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing
@@ -133,7 +134,7 @@ const Connection = ({ source }: { source: Source }) => {
   const action = source.has_token ? (
     <Danger label={t('scim.token_replace')} title={source.name} text={t('scim.token_replace_help')} act={create} changes={lists} />
   ) : (
-    <Button {...first.button()}>{t('scim.token_make')}</Button>
+    <WriteButton {...first.button()}>{t('scim.token_make')}</WriteButton>
   )
   return (
     <Section title={t('scim.connection')} actions={action}>

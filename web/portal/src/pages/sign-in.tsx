@@ -4,11 +4,10 @@ import { Link, useLocation } from 'wouter'
 import { base, brand, send } from '../api/client'
 import { useAct } from '../parts/act'
 import { Brand } from '../parts/brand'
-import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { LanguageChoice, Theme } from '../parts/preferences'
 import type { Session } from '../parts/session'
-import { Form } from '../parts/submit'
+import { Form, FormFailure } from '../parts/submit'
 import { hasText, useText, type Language } from '../text/text'
 
 /** SignIn is the page for users who are not signed in. */
@@ -101,7 +100,7 @@ export const TokenForm = ({ help }: { help?: string }) => {
         withAsterisk={false}
         {...form.text('token')}
       />
-      <Failure error={form.rest} />
+      <FormFailure />
       <Button type="submit" variant="default" loading={signIn.isPending || signIn.isSuccess}>
         {t('sign_in.token')}
       </Button>

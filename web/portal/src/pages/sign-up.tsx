@@ -1,4 +1,4 @@
-import { Alert, Button, Radio, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { Alert, Radio, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext } from 'react'
 import { call, collect } from '../api/client'
@@ -9,6 +9,7 @@ import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useEdit } from '../parts/form'
 import { Rows } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { wholeOf } from '../parts/parse'
 import { Loading, Section } from '../parts/parts'
 import { isLoaded, Ref } from '../parts/record'
@@ -142,9 +143,9 @@ export const Unapproved = () => {
             head: `!${t('common.actions')}`,
             end: true,
             cell: (u) => (
-              <Button size="compact-sm" variant="subtle" {...approve.button(u)}>
+              <WriteButton size="compact-sm" variant="subtle" {...approve.button(u)}>
                 {t('sign_up.approve')}
-              </Button>
+              </WriteButton>
             ),
           },
         ]}
@@ -169,9 +170,9 @@ export const SignedUp = ({ user }: { user: Schemas['User'] }) => {
       <Stack align="flex-start" gap="xs">
         <Text size="sm">{t('sign_up.waiting_help')}</Text>
         <Failure error={approve.error} />
-        <Button size="xs" {...approve.button()}>
+        <WriteButton size="xs" {...approve.button()}>
           {t('sign_up.approve')}
-        </Button>
+        </WriteButton>
       </Stack>
     </Alert>
   )

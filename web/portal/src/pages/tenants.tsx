@@ -10,6 +10,7 @@ import { Danger, Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { Listing } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { lines } from '../parts/parse'
 import { Loading, Page, Section, State, type Back } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
@@ -60,7 +61,7 @@ const All = () => {
     <Page
       title={t('tenants.title')}
       intro={t('tenants.intro')}
-      actions={<Button onClick={() => setMaking(true)}>{t('tenants.new')}</Button>}
+      actions={<WriteButton onClick={() => setMaking(true)}>{t('tenants.new')}</WriteButton>}
     >
       <Listing
         of={lists}
@@ -149,7 +150,7 @@ const One = ({ id }: { id: string }) => {
       act={(query) => call('post', '/admin/v1/tenants/{id}/suspend', { path: { id }, query })}
     />
   ) : (
-    <Button {...resume.button()}>{t('tenants.resume')}</Button>
+    <WriteButton {...resume.button()}>{t('tenants.resume')}</WriteButton>
   )
   return (
     <RecordPage

@@ -1,4 +1,4 @@
-import { Button, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -9,6 +9,7 @@ import { Check } from '../parts/check'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { lines, wholeOf } from '../parts/parse'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
@@ -50,9 +51,9 @@ const All = () => {
       title={t('stores.title')}
       intro={t('stores.intro')}
       actions={
-        <Button component={Link} href="/user-stores/new">
+        <WriteButton component={Link} href="/user-stores/new">
           {t('stores.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing

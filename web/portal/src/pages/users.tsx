@@ -1,4 +1,4 @@
-import { Alert, Button, Checkbox, Group, PasswordInput, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { Alert, Checkbox, Group, PasswordInput, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Route, Switch as Routes, useLocation } from 'wouter'
@@ -10,6 +10,7 @@ import { Danger, Dialog, Once } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { Listing, Rows } from '../parts/listing'
+import { WriteButton } from '../parts/offer'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Endings } from '../parts/receipt'
@@ -50,10 +51,10 @@ const All = () => {
       intro={t('users.intro')}
       actions={
         <>
-          <Button variant="light" onClick={() => setSetting(true)}>
+          <WriteButton variant="light" onClick={() => setSetting(true)}>
             {t('sign_up.title')}
-          </Button>
-          <Button onClick={() => setMaking(true)}>{t('users.new')}</Button>
+          </WriteButton>
+          <WriteButton onClick={() => setMaking(true)}>{t('users.new')}</WriteButton>
         </>
       }
     >
@@ -106,9 +107,9 @@ const Locked = () => {
             head: `!${t('common.actions')}`,
             end: true,
             cell: (u) => (
-              <Button size="compact-sm" variant="subtle" {...unlock.button(u.id)}>
+              <WriteButton size="compact-sm" variant="subtle" {...unlock.button(u.id)}>
                 {t('users.unlock')}
-              </Button>
+              </WriteButton>
             ),
           },
         ]}
@@ -302,12 +303,12 @@ const One = ({ id }: { id: string }) => {
       <Section title={t('users.password')}>
         <Stack>
           <Group gap="xs">
-            <Button variant="light" {...reset.button()}>
+            <WriteButton variant="light" {...reset.button()}>
               {t('users.reset')}
-            </Button>
-            <Button variant="default" {...unlock.button()}>
+            </WriteButton>
+            <WriteButton variant="default" {...unlock.button()}>
               {t('users.unlock')}
-            </Button>
+            </WriteButton>
           </Group>
           <Failure error={unlock.error ?? reset.error} />
         </Stack>

@@ -1,4 +1,4 @@
-import { Alert, Anchor, Badge, Button, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { Alert, Anchor, Badge, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -10,6 +10,7 @@ import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { askToEndSecret } from '../parts/question'
 import { Delete, isLoaded, RecordPage, settingsTab, Toggle, Unloaded } from '../parts/record'
@@ -75,9 +76,9 @@ const All = () => {
       title={t('hooks.title')}
       intro={t('hooks.intro')}
       actions={
-        <Button component={Link} href="/webhooks/new">
+        <WriteButton component={Link} href="/webhooks/new">
           {t('hooks.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing
@@ -179,17 +180,17 @@ const Delivery = ({ of: { name, status } }: { of: Webhook }) => {
           </Text>
         )}
         <Group>
-          <Button variant="light" {...test.button()}>
+          <WriteButton variant="light" {...test.button()}>
             {t('hooks.test')}
-          </Button>
-          <Button variant="default" onClick={() => setReplaying(true)}>
+          </WriteButton>
+          <WriteButton variant="default" onClick={() => setReplaying(true)}>
             {t('hooks.replay')}
-          </Button>
+          </WriteButton>
           {status.failing_since && (
             <>
-              <Button variant="default" {...retry.button()}>
+              <WriteButton variant="default" {...retry.button()}>
                 {t('hooks.retry')}
-              </Button>
+              </WriteButton>
               <Danger
                 label={t('hooks.skip')}
                 title={name}
@@ -264,9 +265,9 @@ const Secret = ({ of: { name, status } }: { of: Webhook }) => {
           <Text size="sm">{t('hooks.previous_until', { when: moment(t, status.previous_secret_expires_at) })}</Text>
         )}
         <Group>
-          <Button variant="light" onClick={() => setRotating(true)}>
+          <WriteButton variant="light" onClick={() => setRotating(true)}>
             {t('clients.rotate')}
-          </Button>
+          </WriteButton>
         </Group>
       </Stack>
       <Dialog title={t('clients.rotate')} opened={rotating} onClose={() => setRotating(false)}>

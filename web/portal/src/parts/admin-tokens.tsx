@@ -1,4 +1,4 @@
-import { Button, NativeSelect, Switch, Text, TextInput } from '@mantine/core'
+import { NativeSelect, Switch, Text, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
@@ -9,6 +9,7 @@ import { Danger, Dialog, Once } from './dialog'
 import { Failure } from './failure'
 import { useForm } from './form'
 import { Listing } from './listing'
+import { WriteButton } from './offer'
 import { Section } from './parts'
 import { SessionContext } from './session'
 import { Form, Submit } from './submit'
@@ -38,9 +39,9 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
       title={t('tokens.title')}
       intro={t(tenant ? 'tokens.help' : 'tokens.cluster_help')}
       actions={
-        <Button size="xs" variant="light" onClick={() => setMaking(true)}>
+        <WriteButton size="xs" variant="light" onClick={() => setMaking(true)}>
           {t('tokens.new')}
-        </Button>
+        </WriteButton>
       }
     >
       <Listing

@@ -1,4 +1,4 @@
-import { Button, Checkbox, Code, Group, NativeSelect, TagsInput, Text, TextInput } from '@mantine/core'
+import { Checkbox, Code, Group, NativeSelect, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQueries, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
@@ -11,6 +11,7 @@ import { Danger, Dialog, Once } from './dialog'
 import { Failure } from './failure'
 import { useForm } from './form'
 import { Rows } from './listing'
+import { WriteButton } from './offer'
 import { useOperations, type Operation } from './openapi'
 import { Empty, Section, State } from './parts'
 import { ListPicker } from './picker'
@@ -64,9 +65,9 @@ export const APIKeys = ({ id }: { id: string }) => {
         title={t('api_keys.title')}
         intro={t('api_keys.intro')}
         actions={
-          <Button size="xs" variant="light" onClick={() => setCreating(true)}>
+          <WriteButton size="xs" variant="light" onClick={() => setCreating(true)}>
             {t('api_keys.new')}
-          </Button>
+          </WriteButton>
         }
       >
         <Failure error={keys.error} />

@@ -2,6 +2,7 @@ import { Alert, Button, Group, NativeSelect, SimpleGrid, Stack, Text } from '@ma
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call, collect, save } from '../api/client'
+import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 import { useAct } from './act'
@@ -11,7 +12,7 @@ import { idOf } from './mapping'
 import { Empty, Figure, Loading, Section } from './parts'
 import { describeLimits } from './plans'
 import { managerName } from './references'
-import { listSubscriptions } from './subscriptions'
+import { titleOf, useSubscriptions } from './subscriptions'
 
 // These parts show the usage of an API or a subscription: the calls that gateways have counted.
 
@@ -102,7 +103,7 @@ const Models = ({ of }: { of: Schemas['ModelUsage'][] }) => {
   )
 }
 
-/** Statement downloads one month of an API as CSV. It begins with the last month that is over. */
+/** Statement downloads one month of an API as CSV. It begins with the last month that is over, if that has calls, or else the latest that has. */
 const Statement = ({ api, createdAt }: { api: string; createdAt?: number }) => {
   const t = useText()
   const now = new Date()
@@ -110,7 +111,13 @@ const Statement = ({ api, createdAt }: { api: string; createdAt?: number }) => {
     const start = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() - ago))
     return { value: start.toISOString().slice(0, 7), label: nameInterval(t, 'month', start.getTime() / 1000) }
   })
-  const [month, setMonth] = useState(months[1].value)
+  const usage = useGet(['subscriptions', 'usage', 'months', api, createdAt], '/admin/v1/apis/{id}/usage', {
+    path: { id: idOf(api) },
+    query: { by: 'month', created_at_ms: createdAt },
+  })
+  const used = usage.data?.intervals.filter(hasAny).map((i) => new Date(i.start * 1000).toISOString().slice(0, 7)) ?? []
+  const [chosen, setMonth] = useState<string>()
+  const month = chosen ?? (used.includes(months[1].value) ? months[1].value : (used.at(-1) ?? months[0].value))
   const path = `/admin/v1/apis/${idOf(api)}/statement?month=${month}${createdAt ? `&created_at_ms=${createdAt}` : ''}`
   const download = useAct(() => save(path, `${[api, createdAt, month].filter(Boolean).join('-')}.csv`), [])
   const unreported = Number(download.data?.get('X-Keyraft-Unreported-Gateways') ?? 0)
@@ -123,7 +130,7 @@ const Statement = ({ api, createdAt }: { api: string; createdAt?: number }) => {
       <Failure error={download.error} />
       <Group align="end">
         <NativeSelect label={t('calls.month')} data={months} value={month} onChange={(e) => choose(e.currentTarget.value)} />
-        <Button variant="default" {...download.button()}>
+        <Button variant="default" disabled={usage.isPending} {...download.button()}>
           {t('calls.download')}
         </Button>
       </Group>
@@ -287,7 +294,7 @@ const CallerUsage = ({ of, ask }: { of: string[]; ask: (query: Query, signal: Ab
 export const ApplicationUsage = ({ id }: { id: string }) => {
   const t = useText()
   const [api, setAPI] = useState(new URLSearchParams(location.search).get('of'))
-  const list = useQuery({ queryKey: ['applications', id, 'subscriptions'], queryFn: ({ signal }) => listSubscriptions(id, signal) })
+  const list = useSubscriptions(id)
   const open = useQuery({
     queryKey: ['subscriptions', 'usage', 'open', id],
     staleTime: 0,
@@ -304,7 +311,7 @@ export const ApplicationUsage = ({ id }: { id: string }) => {
     <>
       <NativeSelect
         label={t('api_keys.api')}
-        data={all.map((s) => s.api)}
+        data={all.map((s) => ({ value: s.api, label: titleOf(s) }))}
         value={chosen.api}
         onChange={(e) => setAPI(e.currentTarget.value)}
         maw={320}

@@ -1,4 +1,4 @@
-import { Button, Group, NativeSelect, PasswordInput, Stack, Text, TextInput } from '@mantine/core'
+import { Group, NativeSelect, PasswordInput, Stack, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { call } from '../api/client'
 import { duration, moment, useText } from '../text/text'
@@ -6,6 +6,7 @@ import { useAct } from './act'
 import { Dialog, Once } from './dialog'
 import { Failure } from './failure'
 import { useEdit, useForm } from './form'
+import { WriteButton } from './offer'
 import { Section } from './parts'
 import { askToEndSecret } from './question'
 import { Form, Submit } from './submit'
@@ -48,16 +49,16 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
         )}
         {!c.shared_by && (
           <Group>
-            <Button variant="light" onClick={() => setDialog('rotate')}>
+            <WriteButton variant="light" onClick={() => setDialog('rotate')}>
               {t('clients.rotate')}
-            </Button>
-            <Button variant="default" onClick={() => setDialog('expiry')}>
+            </WriteButton>
+            <WriteButton variant="default" onClick={() => setDialog('expiry')}>
               {t('secret.set_expiry')}
-            </Button>
+            </WriteButton>
             {c.previous_secret_valid && (
-              <Button variant="default" {...revoke.button()}>
+              <WriteButton variant="default" {...revoke.button()}>
                 {t('secret.end_previous')}
-              </Button>
+              </WriteButton>
             )}
           </Group>
         )}

@@ -11,6 +11,7 @@ import { Failure } from './failure'
 import { useEdit, useForm } from './form'
 import { fewRows, Listing, Rows, type Asked, type Column } from './listing'
 import { builtIn } from './mapping'
+import { WriteButton } from './offer'
 import { Section } from './parts'
 import { Picker } from './picker'
 import { PlanSelect } from './plans'
@@ -90,9 +91,9 @@ export const Decisions = ({ api }: { api?: string }) => {
       <Section
         title={t('subs.decided')}
         actions={
-          <Button size="xs" variant="light" onClick={() => setAdding(true)}>
+          <WriteButton size="xs" variant="light" onClick={() => setAdding(true)}>
             {t('subs.new')}
-          </Button>
+          </WriteButton>
         }
       >
         <Listing
@@ -174,9 +175,9 @@ const Usage = ({ of: s, title, onClose }: { of: Subscription; title: string; onC
           <Text size="sm" c="dimmed" flex="1 1 16rem">
             {t('plans.reset_help')}
           </Text>
-          <Button variant="default" {...reset.button()}>
+          <WriteButton variant="default" {...reset.button()}>
             {t('plans.reset')}
-          </Button>
+          </WriteButton>
         </Group>
       )}
     </Dialog>
@@ -200,9 +201,9 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     return act()
   }, subscriptionLists)
   const button = (label: string, act: () => Promise<unknown>) => (
-    <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(act)}>
+    <WriteButton size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(act)}>
       {label}
-    </Button>
+    </WriteButton>
   )
   const unblock = async () => {
     await ask({ title, body: <Text>{t(`subs.unblock_${s.key_type ?? 'none'}`)}</Text>, label: t('subs.unblock') })
@@ -237,14 +238,14 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
       <div id={menu} popover="auto" className="row-menu" onClick={(e) => e.currentTarget.togglePopover(false)}>
         {mayWiden && button(t('subs.widen'), () => patch({ key_type: 'PRODUCTION' }))}
         {s.state === 'active' && api && scopesOfAPI(api).length > 0 && (
-          <Button size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>
+          <WriteButton size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>
             {t('subs.choose_scopes')}
-          </Button>
+          </WriteButton>
         )}
         {s.state === 'active' && (api?.plans?.length ?? 0) > 1 && (
-          <Button size="compact-sm" variant="subtle" onClick={() => setShown('plan')}>
+          <WriteButton size="compact-sm" variant="subtle" onClick={() => setShown('plan')}>
             {t('plans.choose')}
-          </Button>
+          </WriteButton>
         )}
         {s.state === 'active' && (
           <Button size="compact-sm" variant="subtle" onClick={() => setShown('usage')}>
@@ -267,6 +268,9 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   )
 }
 
+/** applicationOf names an application by its ID, or by the name that was typed. An API developer may not list them, so no picker helps her. */
+const applicationOf = (text: string) => (/^a[a-z2-7]{16}$/.test(text) ? { application: text } : { application_name: text })
+
 const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: () => void }) => {
   const t = useText()
   const owns = useOwns()
@@ -288,7 +292,7 @@ const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: 
     async () => {
       const who =
         v.kind === 'application'
-          ? { application: v.application.trim() }
+          ? applicationOf(v.application.trim())
           : { client_id: v.client_id.trim(), key_manager: isOurs ? undefined : v.key_manager }
       const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { key_type: v.gives }) }
       const made = await call('post', '/admin/v1/subscriptions', {

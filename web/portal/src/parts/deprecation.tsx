@@ -9,6 +9,7 @@ import { Dialog } from './dialog'
 import { Failure } from './failure'
 import { useEdit } from './form'
 import { idOf } from './mapping'
+import { WriteButton } from './offer'
 import { Form, Submit } from './submit'
 import { localTime, secondsOf } from './time'
 
@@ -61,9 +62,9 @@ export const Deprecate = ({ of }: { of: Retiring & { name: string } }) => {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
-      <Button variant="default" onClick={() => setOpen(true)}>
+      <WriteButton variant="default" onClick={() => setOpen(true)}>
         {t(of.deprecated ? 'sunset.change' : 'sunset.deprecate')}
-      </Button>
+      </WriteButton>
       {isOpen && <DeprecateDialog of={of} onClose={() => setOpen(false)} />}
     </>
   )

@@ -5,6 +5,7 @@ import { useText } from '../text/text'
 import { sure, useAct, type Sure } from './act'
 import { useReturn } from './focus'
 import { mayDiscard } from './guards'
+import { WriteButton } from './offer'
 import { Copyable } from './parts'
 import { Form, Submit } from './submit'
 import { changeWarnings, DialogWarnings } from './warnings'
@@ -125,7 +126,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
   }
   return (
     <>
-      <Button
+      <WriteButton
         color={plain ? undefined : 'red'}
         variant={subtle ? 'subtle' : plain ? 'default' : 'light'}
         size={subtle ? 'compact-sm' : 'sm'}
@@ -135,7 +136,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
         }}
       >
         {label}
-      </Button>
+      </WriteButton>
       <Dialog opened={open} onClose={close} title={title} size="md">
         <Form act={run} forces={Boolean(force)}>
           <Text component="div">{text}</Text>

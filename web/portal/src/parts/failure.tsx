@@ -3,6 +3,7 @@ import type { ReactNode } from 'react'
 import { ErrorBoundary } from 'react-error-boundary'
 import { isUnknown, Problem } from '../api/client'
 import { useText } from '../text/text'
+import { withLabels } from './labels'
 import { OldLogin } from './new-login'
 import { Unparsed } from './parse'
 
@@ -14,7 +15,7 @@ export const useExplain = () => {
     if (!(error instanceof Problem)) return String(error)
     if (isUnknown(error)) return t('common.unknown')
     if (error.status === 0) return t('common.unreachable')
-    return error.status === 412 ? t('common.changed') : error.detail
+    return error.status === 412 ? t('common.changed') : withLabels(t, error.detail)
   }
 }
 

@@ -3,7 +3,9 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useId, useState, type ChangeEvent } from 'react'
 import { Problem } from '../api/client'
 import type { components } from '../api/schema'
+import { useText } from '../text/text'
 import { useExplain } from './failure'
+import { withLabels } from './labels'
 import { changed, isSame, merge } from './merge'
 
 type Event = ChangeEvent<HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>
@@ -19,10 +21,11 @@ const wrap = (name: PropertyKey) => ({ 'aria-live': 'polite', 'data-field': Stri
 const member = (field: string) => field.split(/[.[]/)[0]
 
 /**
- * useForm holds the values of a form. An error that names a visible field is shown at that field. Other errors are
- * returned in `rest`. If `look` is given, the server validates the values as the user types.
+ * useForm holds the values of a form. An error that names a visible field is shown at that field, and any other by `Submit`.
+ * If `look` is given, the server validates the values as the user types.
  */
 export const useForm = <T extends object>(initial: T, look?: Look<T>) => {
+  const t = useText()
   const explain = useExplain()
   const [base, setBase] = useState(initial) // the values before the user's input
   const [values, setValues] = useState(initial)
@@ -41,8 +44,11 @@ export const useForm = <T extends object>(initial: T, look?: Look<T>) => {
     if (problem instanceof Problem && member(problem.field) === name) setProblem(undefined)
   }
   /** errorAt returns the error at an exact path, such as redirect_uris[1]. errorOf also includes a field's nested paths. */
-  const errorAt = (place: string) =>
-    problem instanceof Problem && problem.field === place ? explain(problem) : found.data?.problems.find((p) => p.field === place)?.detail
+  const errorAt = (place: string) => {
+    if (problem instanceof Problem && problem.field === place) return explain(problem)
+    const detail = found.data?.problems.find((p) => p.field === place)?.detail
+    return detail && withLabels(t, detail)
+  }
   const errorOf = (name: keyof T) =>
     problem instanceof Problem && member(problem.field) === name ? explain(problem) : errorAt(name as string)
   /** warningsAt returns the warnings for a value that is accepted but risky. */
@@ -68,7 +74,6 @@ export const useForm = <T extends object>(initial: T, look?: Look<T>) => {
     warningsAt,
     /** warnings holds all warnings but those that Callbacks shows at a redirect URI */
     warnings: (found.data?.warnings ?? []).filter((w) => !w.field.startsWith('redirect_uris[')).map((w) => w.detail),
-    rest: problem instanceof Problem && member(problem.field) in values ? undefined : problem,
     /** text binds a text field */
     text: (name: keyof T) => ({
       value: (values[name] ?? '') as string,

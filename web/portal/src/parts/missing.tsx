@@ -6,6 +6,7 @@ import { call } from '../api/client'
 import { useText } from '../text/text'
 import { useAct } from './act'
 import { Failure } from './failure'
+import { WriteButton } from './offer'
 import { useRights } from './session'
 
 type Kind = 'roles' | 'scopes'
@@ -99,9 +100,9 @@ export const MissingNames = ({ of, names, replace, onlyTypos, api }: Props) => {
                   </Button>
                 )}
                 {mayCreate && (
-                  <Button size="compact-sm" variant="default" {...create.button(name)}>
+                  <WriteButton size="compact-sm" variant="default" {...create.button(name)}>
                     {t(`missing.${of}.create`, { name })}
-                  </Button>
+                  </WriteButton>
                 )}
               </Group>
             ))}

@@ -1,7 +1,8 @@
-import { Button, Group, Paper, Text } from '@mantine/core'
+import { Group, Paper, Text } from '@mantine/core'
 import { Link } from 'wouter'
 import { useGet } from '../api/queries'
 import { useText } from '../text/text'
+import { WriteButton } from './offer'
 import { useRights } from './session'
 
 /** NextStep says what usually comes after this page, and leads there. */
@@ -11,9 +12,9 @@ export const NextStep = ({ text, label, to }: { text: string; label: string; to:
       <Text size="sm" style={{ flex: '1 1 16rem' }}>
         {text}
       </Text>
-      <Button component={Link} href={to} size="xs">
+      <WriteButton component={Link} href={to} size="xs">
         {label}
-      </Button>
+      </WriteButton>
     </Group>
   </Paper>
 )

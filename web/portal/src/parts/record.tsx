@@ -1,4 +1,4 @@
-import { Anchor, Button, Stack, Text } from '@mantine/core'
+import { Anchor, Stack, Text } from '@mantine/core'
 import type { UseQueryResult } from '@tanstack/react-query'
 import { Activity, Fragment, useState, type ComponentProps, type ReactNode } from 'react'
 import { Link, useLocation, useSearch } from 'wouter'
@@ -9,6 +9,7 @@ import { useAct, type Sure } from './act'
 import { Danger } from './dialog'
 import { Boundary, Failure } from './failure'
 import { Holders } from './holders'
+import { WriteButton } from './offer'
 import { Loading, Page, Section, type Back } from './parts'
 import { kinds, managerName, type Of } from './references'
 import { useRights } from './session'
@@ -154,7 +155,7 @@ export const Toggle = ({ enabled, title, text, set, changes }: ToggleProps) => {
     return <Danger plain label={t('common.disable')} title={title} text={text} act={(sure) => set(false, sure)} changes={changes} />
   return (
     <>
-      <Button {...enable.button()}>{t('common.enable')}</Button>
+      <WriteButton {...enable.button()}>{t('common.enable')}</WriteButton>
       <Failure error={enable.error} />
     </>
   )
@@ -192,7 +193,7 @@ export const Delete = ({ back, act, toBin, holders, text, changes, ...rest }: De
 
 /** RevokeThese leads to the revocation page, with the target filled in. */
 export const RevokeThese = ({ of }: { of: Record<string, string> }) => (
-  <Button component={Link} href={`/revoke?${new URLSearchParams(of)}`} variant="default">
+  <WriteButton component={Link} href={`/revoke?${new URLSearchParams(of)}`} variant="default">
     {useText()('revoke.these')}
-  </Button>
+  </WriteButton>
 )

@@ -10,11 +10,12 @@ import { Dialog } from './dialog'
 import { Failure } from './failure'
 import { useForm } from './form'
 import { idOf } from './mapping'
+import { WriteButton } from './offer'
 import { Loading } from './parts'
 import { PlanSelect } from './plans'
 import { Facts } from './record'
 import { ScopeFields, scopesBody, scopesOfAPI, takesAway } from './scope-choice'
-import { Form } from './submit'
+import { Form, FormFailure } from './submit'
 import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
 type Schemas = components['schemas']
@@ -80,9 +81,9 @@ export const Review = ({ of, report }: { of: Subscription; report: Report }) => 
   if (seen && seen.generation === outdated && of.generation > outdated) setSeen(of)
   return (
     <>
-      <Button size="xs" onClick={() => setSeen(of)}>
+      <WriteButton size="xs" onClick={() => setSeen(of)}>
         {t('review.open')}
-      </Button>
+      </WriteButton>
       {seen && (
         <ReviewDialog of={seen} report={report} onClose={() => setSeen(undefined)} onOutdated={() => setOutdated(seen.generation)} />
       )}
@@ -219,7 +220,7 @@ const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Sche
           />
         </Text>
       )}
-      <Failure error={form.rest} />
+      <FormFailure />
       {step === 'approve' ? (
         <Group key="approve" gap="xs" justify="flex-end">
           <Button variant="subtle" color="gray" mr="auto" onClick={() => go('block')}>

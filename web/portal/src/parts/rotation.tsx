@@ -1,8 +1,9 @@
-import { Button, Checkbox, Text } from '@mantine/core'
+import { Checkbox, Text } from '@mantine/core'
 import { useState, type ReactNode } from 'react'
 import { useText } from '../text/text'
 import { useAct } from './act'
 import { Dialog } from './dialog'
+import { WriteButton } from './offer'
 import { Form, Submit } from './submit'
 
 /**
@@ -40,14 +41,14 @@ export const Rotation = ({
   }
   return (
     <>
-      <Button
+      <WriteButton
         size={subtle ? 'compact-sm' : 'xs'}
         variant={subtle ? 'subtle' : 'light'}
         onClick={begin}
         aria-label={`${t('keys.rotate')}: ${title}`}
       >
         {t('keys.rotate')}
-      </Button>
+      </WriteButton>
       <Dialog opened={open} title={title} onClose={() => setOpen(false)}>
         <Form act={rotate}>
           <Text>{text}</Text>

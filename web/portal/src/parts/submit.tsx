@@ -1,15 +1,19 @@
-import { Alert, Button, Group, Stack, type ButtonProps } from '@mantine/core'
-import { createContext, use, type ReactNode, type SyntheticEvent } from 'react'
+import { Alert, Box, Button, Group, Stack, type ButtonProps } from '@mantine/core'
+import { createContext, use, useLayoutEffect, useRef, useState, type ReactNode, type SyntheticEvent } from 'react'
 import { useText } from '../text/text'
 import { sure } from './act'
-import { Failure } from './failure'
+import { Failure, useExplain } from './failure'
 import { Conflict, useForm } from './form'
+import { labelOf } from './labels'
 import { isObject, without } from './merge'
+import { useMayWrite } from './offer'
 
 type Act = { mutateAsync: (sure: never) => Promise<unknown>; reset: () => void; isPending: boolean; error: unknown }
-type Input = Pick<ReturnType<typeof useForm>, 'isEdited' | 'rest' | 'setProblem' | 'saved' | 'reset'> & { saves?: number }
+type Input = Pick<ReturnType<typeof useForm>, 'isEdited' | 'problem' | 'setProblem' | 'saved' | 'reset'> & { saves?: number }
 
-const Frame = createContext<{ of?: Input; act: Act } | undefined>(undefined)
+const Frame = createContext<{ of?: Input; act: Act; isReadOnly: boolean } | undefined>(undefined)
+
+const disabledFields = { component: 'fieldset', disabled: true, p: 0, m: 0, bd: 0, miw: 0 } as const
 
 type Props = {
   of?: Input
@@ -35,6 +39,7 @@ export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Pr
       onError?.(error)
     })
   }
+  const isReadOnly = !useMayWrite() && !reads
   const mayBeLeft = outlasts && act.isPending
   const reset = () => {
     of?.reset()
@@ -47,22 +52,44 @@ export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Pr
       aria-busy={act.isPending && !mayBeLeft}
       data-edited={(of?.isEdited && !reads && !mayBeLeft) || undefined}
     >
-      <Frame value={{ of, act }}>
+      <Frame value={{ of, act, isReadOnly }}>
         {/* A field may hold text of its own, which a save outdates. */}
-        <Stack key={of?.saves}>{children}</Stack>
+        <Stack key={of?.saves} {...(isReadOnly && disabledFields)}>
+          {children}
+        </Stack>
       </Frame>
     </form>
+  )
+}
+
+/** FormFailure shows a form's error, unless one of its fields does. `error` is that of another act of the form. */
+export const FormFailure = ({ error }: { error?: unknown }) => {
+  const { of, act } = use(Frame)!
+  const explain = useExplain()
+  const shown = error || (of ? of.problem : act.error)
+
+  // Only the page can tell, since a field may be left out, or be on another tab.
+  const box = useRef<HTMLDivElement>(null)
+  const [isAtField, setAtField] = useState(false)
+  useLayoutEffect(() => {
+    const messages = (shown && box.current?.closest('form')?.querySelectorAll('[class*=-error], [role=alert]')) || []
+    setAtField([...(messages as Element[])].some((m) => !box.current!.contains(m) && m.textContent === explain(shown)))
+  })
+  return (
+    <Box ref={box} display="contents">
+      {shown instanceof Conflict ? <Conflicts of={shown} /> : !isAtField && <Failure error={shown} />}
+    </Box>
   )
 }
 
 /** Submit renders a form's error message and its submit button. In a page-long form, they stay in sight once it is edited. */
 export const Submit = ({ error, label, ...button }: { error?: unknown; label?: string } & ButtonProps) => {
   const t = useText()
-  const { of, act } = use(Frame)!
-  const shown = error || (of ? of.rest : act.error)
+  const { act, isReadOnly } = use(Frame)!
+  if (isReadOnly) return null
   return (
     <Stack className="submit">
-      {shown instanceof Conflict ? <Conflicts of={shown} /> : <Failure error={shown} />}
+      <FormFailure error={error} />
       <Group justify="flex-end">
         {button.children}
         <Button type="submit" loading={act.isPending} {...button}>
@@ -83,9 +110,6 @@ const describe = (value: unknown): string => {
 /** Conflicts shows what a colleague has changed. Of a list, it shows only the items that differ. */
 const Conflicts = ({ of }: { of: Conflict }) => {
   const t = useText()
-  const labelOf = (name: string) =>
-    document.querySelector(`[data-field="${name}"] [class*=-label]:not(:has([class*=-label]))`)?.firstChild?.textContent ??
-    name.replaceAll('_', ' ')
   const side = (value: unknown, other: unknown) => {
     if (typeof value === 'boolean') return t(value ? 'common.yes' : 'common.no')
     return describe(Array.isArray(value) && Array.isArray(other) ? without(value, other) : value) || '–'
@@ -96,7 +120,7 @@ const Conflicts = ({ of }: { of: Conflict }) => {
       <ul tabIndex={0}>
         {of.changes.map(({ name, before, after }) => (
           <li key={name}>
-            <b>{labelOf(name)}:</b> <del>{side(before, after)}</del> → <ins>{side(after, before)}</ins>
+            <b>{labelOf(t, name) ?? name.replaceAll('_', ' ')}:</b> <del>{side(before, after)}</del> → <ins>{side(after, before)}</ins>
           </li>
         ))}
       </ul>

@@ -12,6 +12,7 @@ import { DeprecatedBadge } from './deprecation'
 import { Danger } from './dialog'
 import { Failure } from './failure'
 import { Rows, type Column } from './listing'
+import { WriteButton } from './offer'
 import { Empty, Section } from './parts'
 import { Receipt } from './receipt'
 
@@ -29,6 +30,9 @@ export const usableScopes = (s: Subscription) => s.scopes.filter((name) => !s.mi
 
 /** scopesInTerms returns all scopes that a subscription is for, from which a change of it starts. */
 export const scopesInTerms = (s: Subscription) => [...new Set([...s.scopes, ...(s.missing_scopes ?? []).map((m) => m.scope)])]
+
+/** titleOf returns what the catalogue calls the API of a subscription. */
+export const titleOf = (s: { api: string; api_title?: string }) => s.api_title ?? s.api
 
 export const stateColours = { requested: 'yellow', declined: 'gray', active: 'green', blocked: 'red' }
 
@@ -108,16 +112,19 @@ export const useStateColumns = (): Column<Subscription>[] => {
 export const listSubscriptions = async (application: string, signal: AbortSignal) =>
   (await call('get', '/devportal/v1/subscriptions', { query: { application }, signal })).items
 
+export const useSubscriptions = (id: string) =>
+  useQuery({
+    queryKey: ['applications', id, 'subscriptions'],
+    queryFn: ({ signal }) => listSubscriptions(id, signal),
+    refetchInterval: (now) => (now.state.data?.some(isWaiting) ? 15_000 : false),
+  })
+
 /** ApplicationSubscriptions shows a developer which APIs her application may call. `getKey` starts getting credentials for one. */
 export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (s: Subscription) => void }) => {
   const t = useText()
   const states = useStateColumns()
   const [receipt, setReceipt] = useState<Revocation>()
-  const list = useQuery({
-    queryKey: ['applications', id, 'subscriptions'],
-    queryFn: ({ signal }) => listSubscriptions(id, signal),
-    refetchInterval: (now) => (now.state.data?.some(isWaiting) ? 15_000 : false),
-  })
+  const list = useSubscriptions(id)
   const widen = useAct(
     (api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, key_type: 'PRODUCTION' } }),
     subscriptionLists,
@@ -132,24 +139,24 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
   const offers = (s: Subscription) => (
     <>
       {s.state === 'active' && (
-        <Button size="compact-sm" variant="subtle" onClick={() => getKey(s)}>
+        <WriteButton size="compact-sm" variant="subtle" onClick={() => getKey(s)}>
           {t('catalogue.get_key')}
-        </Button>
+        </WriteButton>
       )}
       {s.state === 'declined' && (
-        <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
+        <WriteButton size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
           {t('subs.ask_again')}
-        </Button>
+        </WriteButton>
       )}
       {s.state !== 'declined' && s.key_type === 'SANDBOX' && !s.production_requested && (
-        <Button size="compact-sm" variant="subtle" {...widen.button(s.api)}>
+        <WriteButton size="compact-sm" variant="subtle" {...widen.button(s.api)}>
           {t('subs.ask_production')}
-        </Button>
+        </WriteButton>
       )}
       {s.state === 'active' && !s.all_scopes && (
-        <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
+        <WriteButton size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
           {t('subs.ask_scopes')}
-        </Button>
+        </WriteButton>
       )}
     </>
   )
@@ -160,7 +167,7 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
         <Danger
           subtle
           label={t('subs.leave')}
-          title={s.api}
+          title={titleOf(s)}
           act={() => leave(s)}
           changes={subscriptionLists}
           text={
@@ -194,10 +201,10 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
                 head: t('api_keys.api'),
                 cell: (s) =>
                   s.api_disabled ? (
-                    s.api
+                    titleOf(s)
                   ) : (
                     <Anchor component={Link} href={entryPage(s.api)}>
-                      {s.api}
+                      {titleOf(s)}
                     </Anchor>
                   ),
               },

@@ -1,9 +1,10 @@
-import { Button, Group, Stack, Text } from '@mantine/core'
+import { Group, Stack, Text } from '@mantine/core'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import { moment, useText } from '../text/text'
 import { useAct } from './act'
 import { Failure } from './failure'
+import { WriteButton } from './offer'
 import { Section } from './parts'
 
 type Kind = 'invitation' | 'password_reset' | 'verification'
@@ -33,9 +34,9 @@ export const UserMail = ({ user }: { user: User }) => {
       {ready && (
         <Stack>
           <Group>
-            <Button variant="light" {...send.button(kind)}>
+            <WriteButton variant="light" {...send.button(kind)}>
               {t(`mail.${kind}`)}
-            </Button>
+            </WriteButton>
           </Group>
           {send.data && (
             <Text size="sm" role="status">

@@ -4,6 +4,7 @@ import { useCallback, useEffect, useSyncExternalStore } from 'react'
 import { onAnswer } from '../api/client'
 import { useText } from '../text/text'
 import { Caution } from './icons'
+import { withLabels } from './labels'
 
 // Any answer of the server may have a member `warnings`. No page has to know that: Page shows those of the records that it
 // has loaded, Rows those of each row, and pages and dialogs those of the latest change.
@@ -42,12 +43,14 @@ export const changeWarnings = {
   findBox: () => (latest.texts.length ? document.querySelector<HTMLElement>('main .warnings') : null),
 }
 
-const Texts = ({ of }: { of: string[] }) =>
-  [...new Set(of)].map((text) => (
+const Texts = ({ of }: { of: string[] }) => {
+  const t = useText()
+  return [...new Set(of)].map((text) => (
     <div key={text} className="warning">
-      {text}
+      {withLabels(t, text)}
     </div>
   ))
+}
 
 /** Warnings shows messages about things that are allowed, but probably not meant. */
 export const Warnings = ({ of = [] }: { of?: string[] }) => (

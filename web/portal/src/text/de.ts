@@ -88,6 +88,7 @@ export const de: Record<Key, string> = {
   'common.none_found': 'Keine Treffer für „{text}“.',
   'common.search': 'Suchen',
   'common.save': 'Speichern',
+  'common.quoted': '„{text}“',
   'common.create': 'Anlegen',
   'common.cancel': 'Abbrechen',
   'common.delete': 'Löschen',
@@ -555,6 +556,9 @@ export const de: Record<Key, string> = {
   'apps.type.PRODUCTION': 'Produktion',
   'apps.type.SANDBOX': 'Sandbox',
   'apps.state.created': 'bereit',
+  'apps.state.sandbox_only': 'kein Produktionszugang',
+  'apps.sandbox_only':
+    'Bei {apis} gelten nur Ihre Sandbox-Schlüssel. Dieser Schlüssel wird dort abgelehnt, bis die Produktion genehmigt ist.',
   'apps.state.pending': 'in Arbeit',
   'apps.state.failed': 'fehlgeschlagen',
   'apps.consumer_key': 'Client-ID',

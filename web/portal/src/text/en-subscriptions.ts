@@ -118,7 +118,7 @@ export const subscriptions = {
   'sunset.ends': 'Ends {time}',
   'sunset.retired': 'Retired',
   'sunset.notice': 'This API is deprecated, and takes no new subscribers.',
-  'sunset.notice_ends': 'This API is deprecated, and takes no new subscribers. It refuses every call from {time} on.',
+  'sunset.notice_ends': 'This API is deprecated, and takes no new subscribers. From {time}, it refuses every call.',
   'sunset.notice_retired': 'This API has refused every call since {time}.',
   'sunset.successor': 'Its successor:',
   'changes.api_sunset': 'the API ends at its sunset',

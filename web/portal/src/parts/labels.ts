@@ -1,0 +1,44 @@
+import type { Key } from '../text/en'
+import type { Text } from '../text/text'
+
+/** ofAPIs labels those settings of an API that drafts and warnings name while no form is open. */
+const ofAPIs: Partial<Record<string, Key>> = {
+  context: 'apis.context',
+  address: 'apis.address',
+  backend: 'apis.backend_url',
+  sandbox_backend: 'apis.sandbox_backend',
+  audience: 'catalogue.audience',
+  scopes: 'apis.scopes',
+  key_managers: 'managers.title',
+  subscription: 'subs.policy',
+  sandbox: 'subs.sandbox',
+  succeeds: 'apis.succeeds',
+  keep_host: 'apis.keep_host',
+  pass_identity: 'apis.pass_identity',
+  pass_preflights: 'apis.pass_preflights',
+  open_to: 'subs.open_to',
+  any_audience: 'subs.any_audience',
+  version: 'cluster.version',
+  claim_headers: 'apis.claim_headers',
+  token_header: 'apis.token_header',
+  access_tokens: 'apis.access_tokens',
+  partners: 'catalogue.partners',
+  public_docs: 'catalogue.public_docs',
+  operations: 'apis.operations',
+  plans: 'plans.title',
+  visibility: 'catalogue.visibility',
+  allow_cookies: 'apis.cookies',
+}
+
+/** labelOf returns what the portal calls a field of the admin API, if it knows that. */
+export const labelOf = (t: Text, name: string) => {
+  const label = document.querySelector(`[data-field="${CSS.escape(name)}"] [class*=-label]:not(:has([class*=-label]))`)
+  return label?.firstChild?.textContent ?? (ofAPIs[name] && t(ofAPIs[name]))
+}
+
+/** withLabels puts labels in the place of the fields that a message of the server names: at its start, or by a name with an underscore. */
+export const withLabels = (t: Text, message: string) =>
+  message.replace(/^([a-z_]+)(?=: )|(?<=^|\s)[a-z]+(?:_[a-z]+)+(?=[,;:]?(?:\s|$))/g, (name, isPrefix) => {
+    const label = labelOf(t, name)
+    return !label ? name : isPrefix ? label : t('common.quoted', { text: label })
+  })
