@@ -70,26 +70,26 @@ export const forms = {
     await api('POST', '/apis', { name: n, context: `/${n}` })
     return dialog(`/apis/${n}`, 'New version', '/apis', { Version: 'v2' }, { presses: 'New version' })
   },
-  'pages/apis Edit': (n) => settings('/apis', '/apis', { name: n }, { title: 'theirs' }),
-  async 'pages/applications ChangeKey'(n) {
+  'pages/api-form APIForm': (n) => settings('/apis', '/apis', { name: n }, { title: 'theirs' }),
+  async 'pages/application-key-form ChangeKey'(n) {
     const { page, record } = await key(n)
     const prepare = async ({ field }) => (await field('Scopes').fill('read'), field('Scopes').blur())
-    return { page: `${page}?tab=settings`, prepare, edits: record, stores: { scopes: ['read'] } }
+    return { page: `${page}?tab=settings`, prepare, edits: record, stores: { scopes: ['read'] }, theirs: { grant_types: ['client_credentials', 'refresh_token'] }, isPut: true }
   },
-  async 'pages/applications MapKey'(n) {
+  async 'pages/application-key-form MapKey'(n) {
     const [at, { client_secret }] = await Promise.all([application(n), client(n)])
     return dialog(at, 'Use an existing client', `${at}/keys`, { 'Client ID': n, 'Client secret': client_secret }, { presses: 'Use an existing client' })
   },
   'pages/applications New': (n) => dialog('/applications', 'New application', '/applications', { Name: n }),
-  async 'pages/applications NewKey'(n) {
+  async 'pages/application-key-form NewKey'(n) {
     const at = await application(n)
     return dialog(at, 'Get a key', `${at}/keys`, {}, { presses: 'Get a key', once: true })
   },
-  async 'pages/applications NewSecret'(n) {
+  async 'pages/application-secrets NewSecret'(n) {
     const { page, record } = await key(n)
     return dialog(page, 'New secret', `${record}/secrets`, {}, { once: true })
   },
-  async 'pages/applications Offer'(n) {
+  async 'pages/application-sharing Offer'(n) {
     const [at] = await Promise.all([application(n), api('POST', '/tenants', { id: n })])
     return { page: `${at}?tab=sharing`, opens: ['Share application'], presses: 'Share application', types: { Tenant: n }, edits: at, stores: { tenants: [n] } }
   },
@@ -105,12 +105,12 @@ export const forms = {
     return settings('/cross-app-rules', '/cross-app/rules', { name: n, client_id: n, all_users: true, audience: 'https://chat.example' }, { include_email: true })
   },
   'pages/gateways All': (n) => dialog('/gateways', 'Register a gateway', '/gateways', { Name: n }, { once: true }),
-  async 'pages/identity-providers EditProvider'(n) {
+  async 'pages/identity-provider EditProvider'(n) {
     await provider(n)
     const theirs = { roles_claim: 'teams', role_mapping: [{ remote: 'ops', local: 'developer' }] }
     return { page: `/identity-providers/provider/${n}?tab=settings`, edits: `/identity-providers/${n}`, types: { 'Button text': 'mine' }, stores: { display_name: 'mine' }, theirs }
   },
-  'pages/identity-providers EditService': (n) => ({
+  'pages/service-provider EditService': (n) => ({
     page: '/identity-providers/new-application', creates: '/service-providers', types: { 'SAML metadata': metadata(`https://${n}.example`), 'Entity ID': `https://${n}.example` },
   }),
   'pages/issuers Edit': (n) => settings('/trusted-issuers', '/issuers', { name: n, issuer: `https://${n}.example`, pem }, { one_time: true },
@@ -144,7 +144,7 @@ export const forms = {
   'pages/user-stores Edit': (n) => settings('/user-stores', '/user-stores', { name: n.toUpperCase(), enabled: false, type: 'ldap', urls: ['ldaps://dir.example'], user_base: 'dc=example' },
     { trust_email: true }, { types: { 'User base DN': 'dc=mine' }, stores: { user_base: 'dc=mine' }, clash: { user_base: 'dc=theirs' } }),
   'pages/users New': (n) => dialog('/users', 'New user', '/users', { 'User name': n, Password: 'a long phrase of hers' }),
-  async 'pages/users Profile'(n) {
+  async 'pages/user Profile'(n) {
     const { id } = await api('POST', '/users', { username: n })
     return { page: `/users/${id}?tab=settings`, edits: `/users/${id}`, types: { 'Full name': 'mine' }, stores: { name: 'mine' }, theirs: { roles: ['developer'] } }
   },
@@ -169,13 +169,13 @@ export const forms = {
     page: `/clients/${n}?tab=secrets`, opens: ['Set expiry'], types: { 'Valid until': '2099-01-01T10:00' }, edits: `/clients/${n}`,
   }),
   'parts/client-secret Rotate': async (n) => (await client(n), { page: `/clients/${n}?tab=secrets`, opens: ['New secret'], once: true }),
-  async 'parts/decisions ChoosePlan'(n) {
+  async 'parts/subscription-actions ChoosePlan'(n) {
     const plans = [`${n}a`, `${n}b`]
     for (const name of plans) await api('POST', '/plans', { name })
     const { page, record } = await subscription(n, { plans, default_plan: plans[0] })
     return { page, opens: ['Manage', 'Choose plan'], prepare: ({ field }) => field('Plan').selectOption(plans[1]), edits: record, stores: { plan: plans[1] } }
   },
-  async 'parts/decisions New'(n) {
+  async 'parts/subscription-new NewSubscription'(n) {
     const [{ id }] = await Promise.all([api('POST', '/applications', { name: n }), api('POST', '/apis', { name: n })])
     const prepare = async ({ field, window }) => (await field('Application').fill(n), window.getByRole('option', { name: id }).click())
     return dialog(`/apis/${n}?tab=subscriptions`, 'Add a subscription', '/subscriptions', {}, { prepare })

@@ -1,6 +1,7 @@
 // A page says what is so, and has what its job needs.
 
 import assert from 'node:assert/strict'
+import { generateKeyPairSync } from 'node:crypto'
 import { after, before, test } from 'node:test'
 import { address, admin, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, patched, quit, told } from './browser.mjs'
@@ -128,4 +129,82 @@ test('an administrator is not offered a rotation that she may not make, and appr
   await eve.field('Client type').selectOption('device')
   await eve.confirm('Create')
   await eve.main.getByText(`Approved by user ${user.username},`).waitFor()
+})
+
+test('a partner learns what keeps her keys from working', async (t) => {
+  await api('POST', '/groups', { name: 'team' })
+  const [user, leaver] = [await newUser({ roles: ['partner'], groups: ['team'] }), await newUser({ roles: ['partner'], groups: ['team'] })]
+  const application = async (name, members) => (await api('POST', '/applications', { name, owner: user.id, ...members })).id
+  const [shop, till] = [await application('Shop', { groups: ['team'] }), await application('Till')]
+  await api('POST', '/apis', { name: 'ord-2', title: 'Orders', version: 'v2', partners: true, sandbox: true })
+  const { id } = await api('POST', '/subscriptions', { api: 'ord-2', application: shop, key_type: 'SANDBOX' })
+  await api('POST', '/subscriptions', { api: 'ord-2', application: till, state: 'blocked' })
+  const key = await api('POST', `/applications/${shop}/keys`, { key_type: 'PRODUCTION', grant_types: ['client_credentials'] })
+  await api('PATCH', `/applications/${till}`, { enabled: false })
+  await api('PATCH', `/users/${leaver.id}`, { groups: [] })
+
+  const pat = await signedIn(t, user)
+  for (const [text, name] of [['Your access to Orders v2 is blocked', 'Till'], ['has disabled your application', 'Till'], ['has left the team', 'Shop']]) {
+    await pat.main.getByRole('listitem').filter({ hasText: text }).filter({ hasText: name }).waitFor()
+  }
+  await pat.picture('attention')
+
+  await pat.go(`/applications/${shop}`, 'Shop')
+  await pat.row('Orders v2').getByText('sandbox only').waitFor()
+  await pat.row(key.consumer_key).getByText('no production access').waitFor()
+  await pat.row(key.consumer_key).getByRole('link').click()
+  await pat.main.getByText('Only your sandbox keys work at Orders v2.').waitFor()
+  await pat.picture('key-without-production')
+
+  await api('PATCH', `/subscriptions/${id}`, { key_type: 'PRODUCTION' })
+  await pat.go(`/applications/${shop}`, 'Shop')
+  await pat.row('Orders v2').getByText('production').waitFor()
+  await pat.row(key.consumer_key).getByText('ready').waitFor()
+})
+
+test('an API developer subscribes an application by its name', async (t) => {
+  const user = await newUser({ roles: ['api-developer'] })
+  await api('POST', '/apis', { name: 'maps', owner: user.id })
+  const { id } = await api('POST', '/applications', { name: 'Atlas' })
+  const pia = await signedIn(t, user, { allowed: /status of 400/ })
+  await pia.go('/apis/maps?tab=subscriptions', 'maps')
+  await pia.button('Add a subscription')
+  await pia.field('Application').fill('Atlantis')
+  await pia.button('Create', pia.dialog)
+  await told(pia.window, 'no application has exactly this name')
+  await pia.field('Application').fill('Atlas')
+  await pia.confirm('Create')
+  await pia.row('Atlas').getByText(id).waitFor()
+})
+
+test('an error is shown once, in the words of its form', async (t) => {
+  const ada = await operator(t)
+  await api('POST', '/identity-providers', { name: 'worded', issuer: `${address}/t/worded`, client_id: 'us', client_secret: 'a secret' })
+  await ada.go('/identity-providers/provider/worded?tab=settings', 'worded')
+  await ada.field('Issuer').fill(`${address}/t/moved`)
+  await ada.button('Save')
+  await ada.main.getByText('send “Client secret” again').waitFor()
+  await ada.picture('error-in-words')
+
+  const pem = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' }) // so that no keys are fetched
+  await api('POST', '/key-managers', { name: 'twice', type: 'oidc', issuer: 'https://twice.example', certificates: { kind: 'pem', value: pem }, registration: false, token_generation: false, out_of_band: false })
+  await ada.go('/key-managers/twice?tab=tokens', 'twice')
+  await ada.field('Longest token lifetime').fill('soon')
+  const [refusal] = await Promise.all([ada.window.waitForResponse((r) => r.status() === 400), ada.button('Save')])
+  const message = ada.main.getByText((await refusal.json()).detail)
+  await message.first().waitFor()
+  assert.equal(await message.count(), 1)
+})
+
+test('a download counts as the last backup, and a long company name is shown whole', async (t) => {
+  const brand = 'Northwind Traders International'
+  await api('PATCH', '/tenants/default', { branding: { name: brand } })
+  const ada = await operator(t)
+  assert.ok(await ada.window.getByRole('banner').getByText(brand).evaluate((name) => name.scrollWidth <= name.clientWidth))
+
+  await ada.go('/cluster', 'Cluster')
+  const figure = ada.main.getByText('Last backup', { exact: true }).locator('..')
+  await figure.getByText('None').waitFor()
+  await Promise.all([ada.window.waitForEvent('download').then((file) => file.path()), ada.button('Download a backup')])
+  await figure.getByText(/ago$/).waitFor()
 })

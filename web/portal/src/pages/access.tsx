@@ -188,7 +188,6 @@ const OneScope = ({ id }: { id: string }) => {
 
 const OneRole = ({ id }: { id: string }) => {
   const t = useText()
-  const { admin } = useRights()
   const path = { id }
   const role = useGet(['roles', 'one', id], '/admin/v1/roles/{id}', { path })
   if (!isLoaded(role)) return <Unloaded query={role} title={id} back={back} />
@@ -200,7 +199,6 @@ const OneRole = ({ id }: { id: string }) => {
       back={back}
       state={<BuiltIn role={r.name} />}
       actions={
-        admin &&
         !builtInRoles.includes(r.name) && (
           <Delete
             back={back}
@@ -219,8 +217,7 @@ const OneRole = ({ id }: { id: string }) => {
         [t('common.created'), moment(t, r.created_at)],
       ]}
       tabs={[
-        admin &&
-          settingsTab(
+settingsTab(
             <Section>
               <Role now={r} />
             </Section>,

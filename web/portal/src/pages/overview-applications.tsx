@@ -2,129 +2,30 @@ import { Anchor, Badge, Button, Group, Progress, SimpleGrid, Stack, Text, Title 
 import { useQueries, useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { call } from '../api/client'
-import type { components } from '../api/schema'
 import { listOpenUsage } from '../parts/calls'
-import { entryPage, keyPage } from '../parts/catalogue'
 import { DeprecatedBadge } from '../parts/deprecation'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
 import { Loading, Section } from '../parts/parts'
 import { describeLimits } from '../parts/plans'
-import { listSubscriptions, stateColours, titleOf, type Subscription } from '../parts/subscriptions'
+import { stateColours, titleOf } from '../parts/subscriptions'
 import { Task, TaskLink } from '../parts/task'
-import { count, moment, useText, type Text as Texts } from '../text/text'
+import { count, moment, useText } from '../text/text'
+import { pageOf } from './application-data'
+import {
+  listTodos,
+  listTroubles,
+  readApplications,
+  toneOf,
+  usagePage,
+  type Access,
+  type Application,
+  type Todo,
+  type Usage,
+} from './overview-todos'
 
-// This is the home page of a partner, and of any other developer of applications.
-
-type Schemas = components['schemas']
-type Usage = Schemas['SubscriptionUsage']
-type Limit = Usage['limits'][number]
-/** Access is a subscription, or stands for one at an open API that an application calls without. */
-type Access = Pick<Subscription, 'id' | 'api' | 'state'> & Partial<Subscription>
-
-const mostApplications = 10
 const mostUsages = 40 // each is a request
 const mostRefusals = 5
-const soon = 30 * 86_400 // seconds
-const low = 0.1 // of a limit
-
-const pageOf = (id: string) => `/applications/${encodeURIComponent(id)}`
-const usagePage = (s: Access) => `${pageOf(s.application!)}?${new URLSearchParams({ tab: 'usage', of: s.api })}`
-const toneOf = (l: Limit) => (!l.remaining ? 'red' : l.remaining <= l.limit * low ? 'yellow' : undefined)
-
-/** readApplications returns the user's first applications, with their subscriptions and credentials. */
-const readApplications = async (signal: AbortSignal) => {
-  const list = await call('get', '/devportal/v1/applications', { query: { limit: mostApplications }, signal })
-  const items = await Promise.all(
-    list.items.map(async (a) => {
-      const path = { id: a.id }
-      const [whole, subscriptions, keys, apiKeys] = await Promise.all([
-        call('get', '/devportal/v1/applications/{id}', { path, signal }), // the list leaves known_secrets out
-        listSubscriptions(a.id, signal),
-        call('get', '/devportal/v1/applications/{id}/keys', { path, signal }),
-        call('get', '/devportal/v1/applications/{id}/api-keys', { path, signal }),
-      ])
-      return { ...whole, subscriptions, keys: keys.items, apiKeys: apiKeys.items }
-    }),
-  )
-  return { items: items.sort((a, b) => a.name.localeCompare(b.name)), hasMore: Boolean(list.next_cursor) }
-}
-type Application = Awaited<ReturnType<typeof readApplications>>['items'][number]
-
-type Todo = { text: string; note?: string; tone?: 'red' | 'yellow'; to: string; label: string }
-
-/** listExpiring returns an application's secrets and API keys that expire within a month, or have done so within the last. */
-const listExpiring = (t: Texts, a: Application): Todo[] =>
-  [
-    ...a.keys.map((k) => ({
-      what: t('home.secret', { type: t(`apps.type.${k.key_type}`) }),
-      at: k.consumer_secret_expires_at,
-      to: `${pageOf(a.id)}/${encodeURIComponent(k.id)}`,
-    })),
-    ...a.apiKeys.map((k) => ({ what: t('home.api_key', { name: k.name ?? k.id }), at: k.expires_at, to: `${pageOf(a.id)}?tab=api-keys` })),
-  ].flatMap(({ what, at, to }) => {
-    const left = (at ?? 0) - Date.now() / 1000
-    if (Math.abs(left) > soon) return []
-    return {
-      text: t(left > 0 ? 'home.expires' : 'home.expired', { what, time: moment(t, at) }),
-      note: a.name,
-      tone: left > 0 ? 'yellow' : 'red',
-      to,
-      label: t('home.replace'),
-    }
-  })
-
-/** listTroubles returns what a developer should know of an application as a whole. */
-const listTroubles = (t: Texts, a: Application) => {
-  const todos = listExpiring(t, a)
-  const about = { note: a.name, to: pageOf(a.id) }
-  if (a.suspended)
-    todos.push({ ...about, text: t(a.enabled === false ? 'home.disabled' : 'home.suspended'), tone: 'red', label: t('home.view') })
-  if (a.known_secrets) todos.push({ ...about, text: t('home.known_secrets'), tone: 'yellow', label: t('home.replace') })
-  return todos
-}
-
-/** listTodos returns what a developer should know of one subscription. */
-const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) => {
-  const todos: Todo[] = []
-  const api = titleOf(s)
-  for (const l of usage?.limits ?? []) {
-    const tone = toneOf(l)
-    const note = [a.name, t(`apps.type.${l.key_type}`), t('calls.resets', { when: moment(t, l.resets_at) })].join(' · ')
-    if (tone)
-      todos.push({
-        text: t(`home.${l.remaining ? 'low' : 'used_up'}.${l.kind}`, { api }),
-        note,
-        tone,
-        to: usagePage(s),
-        label: t('home.view_usage'),
-      })
-  }
-
-  if (s.state === 'declined' || s.state === 'blocked')
-    todos.push({
-      text: t(`home.${s.state}`, { api }),
-      tone: s.state === 'blocked' ? 'red' : undefined,
-      note: [a.name, s.reason].filter(Boolean).join(' · '),
-      to: pageOf(a.id),
-      label: t('home.view'),
-    })
-  if (s.state !== 'active' || s.api_disabled) return todos
-
-  if (s.api_deprecated) {
-    const hasEnded = (s.api_sunset_at ?? Infinity) * 1000 <= Date.now()
-    const text = t(hasEnded ? 'home.ended' : s.api_sunset_at ? 'home.ends' : 'home.deprecated', { api, time: moment(t, s.api_sunset_at) })
-    todos.push({ text, note: a.name, tone: hasEnded ? 'red' : 'yellow', to: entryPage(s.api), label: t('home.view_api') })
-  } else if (!a.keys.length && !a.apiKeys.length) {
-    todos.push({
-      text: t('home.no_key', { api }),
-      note: a.name,
-      to: keyPage(a.id, s.api, s.key_type ?? 'PRODUCTION'),
-      label: t('catalogue.get_key'),
-    })
-  }
-  return todos
-}
 
 /** OwnApplications shows what needs a developer's attention, what is left to each of her applications, and their latest refusals. */
 export const OwnApplications = () => {

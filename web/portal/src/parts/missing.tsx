@@ -13,7 +13,7 @@ type Kind = 'roles' | 'scopes'
 /** Missing is a name that is not registered, with the registered name that was probably meant. */
 type Missing = { name: string; similar?: string }
 
-const builtInScope = /^(openid|profile|email|address|phone|offline_access|keyraft:(admin|apis|applications|cluster))$/
+const builtInScope = /^(openid|profile|email|address|phone|offline_access|keyraft:(admin|apis|applications|cluster|read))$/
 const mostTypos = 2
 
 /** distance returns how many characters must be added, removed or replaced to turn a into b. */

@@ -117,7 +117,7 @@ export const Ref = ({ of, value, name }: { of: Of; value: string; name?: string 
   const t = useText()
   const rights = useRights()
   const text = of === 'managers' ? managerName(t, value, name) : name || value
-  const mayOpen = rights[of === 'managers' ? 'admin' : kinds[of].needs]
+  const mayOpen = rights[kinds[of].opens ?? kinds[of].needs]
   return mayOpen ? (
     <Anchor component={Link} href={kinds[of].page(value)} inherit>
       {text}

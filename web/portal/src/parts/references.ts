@@ -31,6 +31,8 @@ type Kind = {
   title: Key
   /** who may list these records */
   needs: Right
+  /** who may open one of them, if that takes more */
+  opens?: Right
   /** the page of their list */
   list: string
   page: (value: string) => string
@@ -97,6 +99,7 @@ const table = {
   managers: {
     title: 'managers.title',
     needs: 'apis',
+    opens: 'admin',
     ...below('/key-managers'),
     find: finder(
       (r) => call('get', '/admin/v1/key-managers', r),
@@ -112,6 +115,7 @@ const table = {
   roles: {
     title: 'access.roles',
     needs: 'apis',
+    opens: 'admin',
     ...below('/access', '/access/roles'),
     find: finder((r) => call('get', '/admin/v1/roles', r), named),
   },

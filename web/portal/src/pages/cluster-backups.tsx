@@ -1,0 +1,165 @@
+import { Alert, Button, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
+import { useState } from 'react'
+import { Problem, saveLarge, send, stamp } from '../api/client'
+import type { components } from '../api/schema'
+import { useAct } from '../parts/act'
+import { Danger } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { WriteButton } from '../parts/offer'
+import { Figure, Section } from '../parts/parts'
+import { useWork } from '../parts/work'
+import { count, moment, span, useText } from '../text/text'
+import type { Told } from './cluster-live'
+
+type Backup = Told['backups'][number]
+type Restored = components['schemas']['Restored']
+
+/** LastBackup counts the stored backups, and the downloads that the nodes still remember. */
+export const LastBackup = ({ stored = 0, all }: { stored?: number; all: Backup[] }) => {
+  const t = useText()
+  const at = Math.max(stored, ...all.filter((b) => b.kind === 'save' && b.state === 'done').map((b) => b.began_at))
+  if (!at) return <Figure name={t('cluster.backup_age')} value={t('cluster.none')} tone="yellow" />
+  const age = span(t, Math.max(1000, Date.now() - at * 1000))
+  return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, at)} />
+}
+
+type Change = NonNullable<Restored['changes']>[number]
+
+const groupOf = (c: Change) => (c.gives_access ? 'access' : c.outcome === 'kept' || c.outcome === 'deleted' ? 'stays' : 'other')
+
+/** RestoreReport lists the differences of a restore, first those that may give access. Each list is plain text, as it can be very long. */
+const RestoreReport = ({ result }: { result: Restored }) => {
+  const t = useText()
+  const field = (f: NonNullable<Change['fields']>[number]) => {
+    const items = [...(f.added ?? []).map((item) => `+ ${item}`), ...(f.removed ?? []).map((item) => `− ${item}`)]
+    return `    ${f.name}${f.secret ? '' : `: ${items.join(', ') || `${f.from ?? '–'} → ${f.to ?? '–'}`}`}`
+  }
+  const lines = (c: Change) => [
+    `${[c.tenant, c.kind, c.name ?? c.id].join(' ').trim()}: ${t(`cluster.outcome_${c.outcome}`)}`,
+    ...(c.fields ?? []).map(field),
+  ]
+  return (
+    <Stack gap="xs">
+      {result.safety_backup && (
+        <Text size="sm">{t('cluster.restore_safety', { file: result.safety_backup.file, node: result.safety_backup.node_id })}</Text>
+      )}
+      {!result.changes && <Text size="sm">{t('cluster.restore_same')}</Text>}
+      {(['access', 'other', 'stays'] as const).map((group) => {
+        const changes = result.changes?.filter((c) => groupOf(c) === group) ?? []
+        return (
+          changes.length > 0 && (
+            <div key={group}>
+              <Text size="sm" fw={600}>
+                {t(`cluster.restore_${group}`)} ({count(t, changes.length)})
+              </Text>
+              <Text component="pre" size="sm" m={0} mah={320} tabIndex={0} style={{ overflow: 'auto' }}>
+                {changes.flatMap(lines).join('\n')}
+              </Text>
+            </div>
+          )
+        )
+      })}
+      {result.warnings?.map((warning) => (
+        <Alert key={warning} color="yellow" variant="light" role="note">
+          {warning}
+        </Alert>
+      ))}
+    </Stack>
+  )
+}
+
+/** Backups shows the progress of backups. They run on the nodes, so they continue when the user leaves the page. */
+export const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['StoredBackup'] }) => {
+  const t = useText()
+  const [file, setFile] = useState<File | null>(null)
+  const [foreign, setForeign] = useState(false)
+  const download = useAct(() => saveLarge('/admin/v1/cluster/snapshot', `keyraft-${stamp()}.snapshot`), [])
+  const upload = async (body: File, dryRun: boolean) => {
+    const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&dry_run=${dryRun}`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/octet-stream' },
+      body,
+    })
+    return (await answer.json()) as Restored
+  }
+  const [preview, setPreview] = useState<{ file: File; foreign: boolean; result: Restored }>()
+  const compare = useAct(async (file: File) => setPreview({ file, foreign, result: await upload(file, true) }), [])
+  const planned = preview?.file === file && preview.foreign === foreign ? preview.result : undefined
+  const restore = useWork('restore', async (body: File, tell: (result: Restored) => void) => tell(await upload(body, false)), [
+    'everything',
+  ])
+  const size = (bytes: number) =>
+    bytes < 2 ** 20
+      ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB`
+      : `${(bytes / 2 ** 20).toLocaleString(t.language, { maximumFractionDigits: 1 })} MiB`
+  const way = (b: Backup) => {
+    if (b.state === 'failed') return `${t(b.kind === 'save' ? 'cluster.download' : 'cluster.restore')}: ${b.error}`
+    if (b.kind === 'save') return t(b.state === 'done' ? 'cluster.saved' : 'cluster.came', { size: size(b.bytes) })
+    if (b.state === 'done') return t('cluster.restored', { epoch: b.epoch ?? '' })
+    return !b.size || b.bytes < b.size
+      ? t('cluster.sent', { size: size(b.bytes), whole: b.size ? size(b.size) : '?' })
+      : t('cluster.restoring')
+  }
+  const untold =
+    restore.error instanceof Problem && all.some((b) => b.error === (restore.error as Problem).detail) ? undefined : restore.error
+  return (
+    <Section title={t('cluster.snapshot')} intro={t('cluster.snapshot_help')}>
+      <Stack>
+        <Text size="sm" fw={600}>
+          {last
+            ? t('cluster.last_backup', { time: moment(t, last.taken_at), size: size(last.bytes), place: last.location })
+            : t('cluster.no_backup')}
+        </Text>
+        <Text size="sm">{t('cluster.snapshot_key')}</Text>
+        <Group>
+          <WriteButton variant="light" {...download.button()}>
+            {t('cluster.download')}
+          </WriteButton>
+          <FileButton onChange={setFile}>
+            {(props) => (
+              <WriteButton {...props} variant="default">
+                {file?.name ?? t('cluster.restore')}
+              </WriteButton>
+            )}
+          </FileButton>
+          {file && !planned && <Button {...compare.button(file)}>{t('cluster.restore_compare')}</Button>}
+          {file && planned && (
+            <Danger
+              label={t('cluster.restore')}
+              title={t('cluster.restore')}
+              text={t('cluster.restore_help')}
+              word={file.name}
+              act={async () => void restore.begin(file)}
+              changes={[]}
+              done={() => {
+                setFile(null)
+                setForeign(false)
+              }}
+            />
+          )}
+        </Group>
+        {file && (
+          <Checkbox
+            label={t('cluster.restore_foreign')}
+            description={t('cluster.restore_foreign_help')}
+            checked={foreign}
+            onChange={(e) => setForeign(e.currentTarget.checked)}
+          />
+        )}
+        <Stack gap="xs" role="status">
+          {all.map((b) => (
+            <div key={`${b.node_id} ${b.id}`}>
+              <Text size="sm" c={b.state === 'failed' ? 'var(--mantine-color-red-light-color)' : undefined}>
+                {moment(t, b.began_at)}, {b.node_id}: {way(b)}
+              </Text>
+              {b.state === 'running' && b.size && <Progress mt={4} value={(100 * b.bytes) / b.size} aria-label={t('cluster.restore')} />}
+            </div>
+          ))}
+        </Stack>
+        {planned && <RestoreReport result={planned} />}
+        {!file && restore.told && <RestoreReport result={restore.told} />}
+        <Failure error={download.error ?? compare.error ?? untold} />
+      </Stack>
+    </Section>
+  )
+}

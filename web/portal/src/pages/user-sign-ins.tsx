@@ -1,0 +1,131 @@
+import { Text } from '@mantine/core'
+import { call } from '../api/client'
+import { useGet } from '../api/queries'
+import { Danger } from '../parts/dialog'
+import { Failure } from '../parts/failure'
+import { Rows } from '../parts/listing'
+import { Section } from '../parts/parts'
+import { Ref } from '../parts/record'
+import { moment, useText } from '../text/text'
+
+/** browserOf returns the browser's name from a User-Agent. Most agents name several browsers, so the first match wins. */
+const browserOf = (agent: string) => {
+  const first = (names: string[]) =>
+    names
+      .map((n) => n.split('='))
+      .find(([mark]) => agent.includes(mark))
+      ?.at(-1)
+  const browser = first(['Edg=Edge', 'OPR/=Opera', 'Firefox', 'FxiOS=Firefox', 'CriOS=Chrome', 'Chrome', 'Safari'])
+  return browser
+    ? [browser, first(['Android', 'iPhone', 'iPad', 'Windows', 'CrOS=ChromeOS', 'Mac OS X=macOS', 'Linux'])].filter(Boolean).join(', ')
+    : agent
+}
+
+/** SignIns lists a user's sessions, second factors and consents. */
+export const SignIns = ({ id, username }: { id: string; username: string }) => {
+  const t = useText()
+  const path = { id }
+  const sessions = useGet(['users', id, 'sessions'], '/admin/v1/users/{id}/sessions', { path })
+  const consents = useGet(['users', id, 'consents'], '/admin/v1/users/{id}/consents', { path })
+  const factors = useGet(['users', id, 'credentials'], '/admin/v1/users/{id}/credentials', { path })
+  return (
+    <>
+      <Section
+        title={t('users.sessions')}
+        actions={
+          <Danger
+            subtle
+            label={t('users.end_sessions')}
+            title={username}
+            text={t('users.end_sessions_help')}
+            act={() => call('delete', '/admin/v1/users/{id}/logins', { path })}
+            changes={['users']}
+          />
+        }
+      >
+        <Failure error={sessions.error} />
+        {sessions.data?.items.length === 0 ? (
+          <Text size="sm" c="dimmed">
+            {t('users.no_sessions')}
+          </Text>
+        ) : (
+          <Rows
+            rows={(sessions.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)}
+            rowKey={(s) => s.id}
+            columns={[
+              { head: t('common.created'), cell: (s) => moment(t, s.created_at) },
+              { head: t('cluster.address'), cell: (s) => s.address ?? '' },
+              { head: t('users.browser'), cell: (s) => <span title={s.user_agent}>{browserOf(s.user_agent ?? '')}</span> },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (s) => (
+                  <Danger
+                    subtle
+                    label={t('app.sign_out')}
+                    title={t('app.sign_out')}
+                    text={`${browserOf(s.user_agent ?? s.id)}, ${moment(t, s.created_at)}`}
+                    act={() => call('delete', '/admin/v1/users/{id}/sessions/{sid}', { path: { id, sid: s.id } })}
+                    changes={['users']}
+                  />
+                ),
+              },
+            ]}
+          />
+        )}
+      </Section>
+      {Boolean(factors.data?.items.length) && (
+        <Section title={t('users.credentials')}>
+          <Rows
+            rows={factors.data!.items}
+            rowKey={(c) => c.id}
+            columns={[
+              { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}`) },
+              { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (c) => (
+                  <Danger
+                    subtle
+                    label={t('common.delete')}
+                    title={t(`users.factor.${c.kind}`)}
+                    text={c.name ?? ''}
+                    act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
+                    changes={['users']}
+                  />
+                ),
+              },
+            ]}
+          />
+        </Section>
+      )}
+      {Boolean(consents.data?.items.length) && (
+        <Section title={t('users.consents')}>
+          <Rows
+            rows={consents.data!.items}
+            rowKey={(c) => c.client_id}
+            columns={[
+              { head: t('explain.client'), cell: (c) => <Ref of="clients" value={c.client_id} /> },
+              { head: t('clients.scope'), cell: (c) => c.scopes.join(' ') },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (c) => (
+                  <Danger
+                    subtle
+                    label={t('common.delete')}
+                    title={c.client_id}
+                    text={c.scopes.join(' ')}
+                    act={() => call('delete', '/admin/v1/users/{id}/consents/{client}', { path: { id, client: c.client_id } })}
+                    changes={['users']}
+                  />
+                ),
+              },
+            ]}
+          />
+        </Section>
+      )}
+    </>
+  )
+}
