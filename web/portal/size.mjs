@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 
-const budget = 300_000 // bytes
+const budget = 258_000 // bytes
 
 const files = new Set()
 const add = (text) => {

@@ -29,7 +29,7 @@ const theme = createTheme({
   components: {
     // With the help below the input, neighbouring fields stay in line.
     InputWrapper: { defaultProps: { inputWrapperOrder: ['label', 'input', 'error', 'description'] } },
-    Badge: { defaultProps: { tt: 'none', fw: 600, fz: 'xs', lts: 0, radius: 'sm' } },
+    Badge: { defaultProps: { variant: 'light', tt: 'none', fw: 600, fz: 'xs', lts: 0, radius: 'sm' } },
     ModalTitle: { defaultProps: { fw: 600, fz: 'lg' } },
     ModalHeader: { defaultProps: { role: 'none' } }, // otherwise screen readers report a second page banner
     TagsInput: withDropdown,

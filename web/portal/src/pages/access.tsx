@@ -1,6 +1,5 @@
 import { Badge, Checkbox, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Route, Switch as Routes } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -16,6 +15,7 @@ import { Page, Section, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
 import { findAudiences } from '../parts/references'
+import { Routes } from '../parts/routes'
 import { useOwns, useRights } from '../parts/session'
 import { Form, Submit } from '../parts/submit'
 import { Uses } from '../parts/uses'
@@ -27,14 +27,7 @@ type Schemas = components['schemas']
 const back: Back = { to: '/access', label: 'access.title' }
 
 const Access = () => (
-  <Routes>
-    <Route path="/access/scopes/:id">{({ id }) => <OneScope id={decodeURIComponent(id)} />}</Route>
-    <Route path="/access/roles/:id">{({ id }) => <OneRole id={decodeURIComponent(id)} />}</Route>
-    <Route path="/access/groups/:id">{({ id }) => <OneGroup id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
+  <Routes of={{ '/access/scopes/:id': OneScope, '/access/roles/:id': OneRole, '/access/groups/:id': OneGroup }} list={All} />
 )
 export default Access
 
@@ -113,13 +106,7 @@ const All = () => {
 
 const BuiltIn = ({ role }: { role: string }) => {
   const t = useText()
-  return (
-    builtInRoles.includes(role) && (
-      <Badge variant="light" color="gray">
-        {t('access.built_in')}
-      </Badge>
-    )
-  )
+  return builtInRoles.includes(role) && <Badge color="gray">{t('access.built_in')}</Badge>
 }
 
 /** OneScope is a scope's page. An API developer can change only the scopes of her APIs. */
@@ -217,11 +204,11 @@ const OneRole = ({ id }: { id: string }) => {
         [t('common.created'), moment(t, r.created_at)],
       ]}
       tabs={[
-settingsTab(
-            <Section>
-              <Role now={r} />
-            </Section>,
-          ),
+        settingsTab(
+          <Section>
+            <Role now={r} />
+          </Section>,
+        ),
       ]}
     />
   )

@@ -1,6 +1,6 @@
 import { Alert, Anchor, Group, Text, TextInput } from '@mantine/core'
 import { useEffect, useRef, useState, type ReactNode } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Link, useLocation } from 'wouter'
 import { call, streamWrite } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -11,10 +11,11 @@ import { useEdit, useForm } from '../parts/form'
 import { fewRows, Listing, Rows } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Page, Section, State, type Back } from '../parts/parts'
+import { Hint, Page, Section, Small, State, To, type Back } from '../parts/parts'
 import { Picker, ScopesPicker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
 import { Delete, RecordPage, Ref, RevokeThese, settingsTab, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { localTime, secondsOf } from '../parts/time'
 import { Warnings } from '../parts/warnings'
@@ -29,14 +30,7 @@ const lists = ['agents', 'clients'] as const
 const back: Back = { to: '/agents', label: 'agents.title' }
 
 /** Agents shows what each agent may do and did last, and stops agents, people and trees of tokens. */
-const Agents = () => (
-  <Routes>
-    <Route path="/agents/:id">{({ id }) => <One key={id} id={id} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Agents = () => <Routes of={{ '/agents/:id': One }} list={All} />
 export default Agents
 
 /** useStop runs one of the three stops. `outcome` shows the gateways' receipt, or the error. */
@@ -81,11 +75,7 @@ const Status = ({ of }: { of: Agent }) => {
   return <State on={of.status === 'active'} yes={text} no={text} />
 }
 
-const Name = ({ of }: { of: Agent }) => (
-  <Anchor component={Link} href={`/agents/${idOf(of.id)}`}>
-    {of.name}
-  </Anchor>
-)
+const Name = ({ of }: { of: Agent }) => <To page={`/agents/${idOf(of.id)}`}>{of.name}</To>
 
 const Owner = ({ of }: { of: Agent }) => (of.owner_name ? <Ref of="users" value={of.owner} name={of.owner_name} /> : of.owner)
 
@@ -99,9 +89,7 @@ const didLast = (t: Texts, token?: Token, names?: Map<string, string>) => {
   return (
     <>
       {what}
-      <Text size="xs" c="dimmed">
-        {moment(t, token.issued_at)}
-      </Text>
+      <Small>{moment(t, token.issued_at)}</Small>
     </>
   )
 }
@@ -131,9 +119,7 @@ const All = () => {
             cell: (a) => (
               <>
                 <Name of={a} />
-                <Text size="xs" c="dimmed">
-                  {a.purpose}
-                </Text>
+                <Small>{a.purpose}</Small>
                 {a.parent && (
                   <Text size="xs" c="dimmed" fs="italic">
                     {t('agents.child')}
@@ -148,8 +134,6 @@ const All = () => {
           { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
           { head: t('common.status'), cell: (a) => <Status of={a} /> },
           {
-            head: `!${t('common.actions')}`,
-            end: true,
             cell: (a) =>
               a.status === 'active' && (
                 <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} />
@@ -340,8 +324,6 @@ const One = ({ id }: { id: string }) => {
             { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
             { head: t('common.status'), cell: (a) => <Status of={a} /> },
             {
-              head: `!${t('common.actions')}`,
-              end: true,
               cell: (a) =>
                 a.status === 'active' && (
                   <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} />
@@ -352,14 +334,12 @@ const One = ({ id }: { id: string }) => {
       </Section>
       <Section title={t('agents.tokens')} intro={t('agents.tokens_help')}>
         {!all_nodes_answered && (
-          <Alert color="yellow" variant="light" role="status" mb="sm">
+          <Alert color="yellow" role="status" mb="sm">
             {t('agents.node_missing')}
           </Alert>
         )}
         {tokens.length === 0 ? (
-          <Text size="sm" c="dimmed">
-            {t('agents.nothing_seen')}
-          </Text>
+          <Hint>{t('agents.nothing_seen')}</Hint>
         ) : (
           <Rows
             rows={nest(tokens)}
@@ -384,8 +364,6 @@ const One = ({ id }: { id: string }) => {
                 ),
               },
               {
-                head: `!${t('common.actions')}`,
-                end: true,
                 cell: (token) =>
                   token.status === 'active' && (
                     <Stop label={t('agents.stop_tree')} of={token.id} onClick={() => stop.tree(token.id)} disabled={stop.running} />

@@ -223,27 +223,14 @@ export const AboutFields = ({ form }: { form: Pick<ReturnType<typeof useForm<Abo
 export const Policy = ({ of }: { of: Pick<API, 'subscription'> }) => {
   const t = useText()
   const policy = of.subscription ?? 'approval'
-  return policy === 'open' ? (
-    <Badge variant="light" color="yellow" autoContrast>
-      {t('subs.short.open')}
-    </Badge>
-  ) : (
-    t(`subs.short.${policy}`)
-  )
+  return policy === 'open' ? <Badge color="yellow">{t('subs.short.open')}</Badge> : t(`subs.short.${policy}`)
 }
 
 /** Yours marks an API developer's own API or scope in a list. */
 export const Yours = ({ of }: { of: { owner?: string } }) => {
   const t = useText()
   const { admin } = useRights()
-  return (
-    useOwns()(of) &&
-    !admin && (
-      <Badge variant="light" ml="xs">
-        {t('subs.yours')}
-      </Badge>
-    )
-  )
+  return useOwns()(of) && !admin && <Badge ml="xs">{t('subs.yours')}</Badge>
 }
 
 /** OwnerOnly disables an API's form, and says why, unless `isOwner` is true. */

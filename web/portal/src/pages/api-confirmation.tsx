@@ -16,7 +16,7 @@ export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
   const t = useText()
   return (
     of.unconfirmed && (
-      <Badge variant="light" color="yellow" autoContrast ml="xs">
+      <Badge color="yellow" ml="xs">
         {t('apis.waits')}
       </Badge>
     )
@@ -68,7 +68,7 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   if (!seen?.unconfirmed && !seen?.waiting_for.length)
     return (
       warnings && (
-        <Alert color="yellow" variant="light" role="status">
+        <Alert color="yellow" role="status">
           {warnings}
         </Alert>
       )
@@ -79,7 +79,6 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   return (
     <Alert
       color="yellow"
-      variant="light"
       role="status"
       styles={{ body: { minWidth: 0 } }}
       title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}

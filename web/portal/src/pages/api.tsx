@@ -59,22 +59,24 @@ export const OneAPI = ({ id }: { id: string }) => {
             <>
               <NewVersion of={a} />
               <Deprecate of={a} />
-<ReadOnly when={isHeldOff}><Toggle
-                enabled={a.enabled}
-                title={name}
-                changes={['apis']}
-                set={(enabled) => call('patch', '/admin/v1/apis/{id}', { path, body: { enabled } })}
-                text={
-                  <>
-                    {t('apis.delete_help')}
-                    <AccessPreview
-                      of={['disable', id]}
-                      ask={() => tryCall('patch', '/admin/v1/apis/{id}', { path, body: { enabled: false } })}
-                    />
-                  </>
-                }
-              />
-</ReadOnly><Delete
+              <ReadOnly when={isHeldOff}>
+                <Toggle
+                  enabled={a.enabled}
+                  title={name}
+                  changes={['apis']}
+                  set={(enabled) => call('patch', '/admin/v1/apis/{id}', { path, body: { enabled } })}
+                  text={
+                    <>
+                      {t('apis.delete_help')}
+                      <AccessPreview
+                        of={['disable', id]}
+                        ask={() => tryCall('patch', '/admin/v1/apis/{id}', { path, body: { enabled: false } })}
+                      />
+                    </>
+                  }
+                />
+              </ReadOnly>
+              <Delete
                 toBin
                 back={apiList}
                 title={name}

@@ -1,5 +1,5 @@
-import { Anchor, Group, Text } from '@mantine/core'
-import { Link, Route, Switch as Routes } from 'wouter'
+import { Anchor, Group } from '@mantine/core'
+import { Link } from 'wouter'
 import { call } from '../api/client'
 import { BinLink } from '../parts/bin'
 import { DeletedAPIUsage } from '../parts/calls-of-api'
@@ -7,7 +7,8 @@ import { DeprecatedBadge } from '../parts/deprecation'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Page, State } from '../parts/parts'
+import { Hint, Page, State, To } from '../parts/parts'
+import { Routes } from '../parts/routes'
 import { useRights } from '../parts/session'
 import { WaitingNotice } from '../parts/waiting'
 import { useText } from '../text/text'
@@ -19,21 +20,7 @@ import { APIImport } from './api-import'
 import { MCPForm } from './mcp'
 
 const APIs = () => (
-  <Routes>
-    <Route path="/apis/new">
-      <New />
-    </Route>
-    <Route path="/apis/new/mcp">
-      <New mcp />
-    </Route>
-    <Route path="/apis/new/import">
-      <APIImport />
-    </Route>
-    <Route path="/apis/:id">{({ id }) => <OneAPI id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
+  <Routes of={{ '/apis/new': New, '/apis/new/mcp': NewMCP, '/apis/new/import': APIImport, '/apis/:id': OneAPI }} list={All} />
 )
 export default APIs
 
@@ -70,9 +57,7 @@ const All = () => {
             head: t('common.name'),
             cell: (a) => (
               <>
-                <Anchor component={Link} href={`/apis/${idOf(a.name)}`}>
-                  {a.name}
-                </Anchor>
+                <To page={`/apis/${idOf(a.name)}`}>{a.name}</To>
                 <Yours of={a} />
               </>
             ),
@@ -96,9 +81,7 @@ const All = () => {
       <DeletedAPIUsage />
       {admin && (
         <Group gap="xs">
-          <Text size="sm" c="dimmed">
-            {t('apis.others')}
-          </Text>
+          <Hint>{t('apis.others')}</Hint>
           <Anchor component={Link} href="/users" size="sm">
             {t('users.title')}
           </Anchor>
@@ -108,14 +91,17 @@ const All = () => {
   )
 }
 
-const New = ({ mcp }: { mcp?: boolean }) => {
+const NewMCP = () => {
   const t = useText()
-  if (mcp)
-    return (
-      <Page title={t('mcp.new')} intro={t('mcp.intro')} back={apiList}>
-        <MCPForm />
-      </Page>
-    )
+  return (
+    <Page title={t('mcp.new')} intro={t('mcp.intro')} back={apiList}>
+      <MCPForm />
+    </Page>
+  )
+}
+
+const New = () => {
+  const t = useText()
   return (
     <Page title={t('apis.new')} back={apiList}>
       <APIForm now={{ name: '', key_managers: 'all', enabled: true }} />

@@ -185,7 +185,7 @@ export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }:
   return (
     <Dialog opened title={t('apps.new_key')} onClose={onClose}>
       {api?.api_keys && (
-        <Alert variant="light" role="note" p="sm" mb="md">
+        <Alert role="note" p="sm" mb="md">
           {t('api_keys.also')}{' '}
           <Anchor
             component="button"

@@ -108,7 +108,7 @@ export const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
             </Group>
           )}
           {k.state !== 'created' && (
-            <Alert color={k.state === 'failed' ? 'red' : 'yellow'} variant="light" title={t(`apps.state.${k.state}`)}>
+            <Alert color={k.state === 'failed' ? 'red' : 'yellow'} title={t(`apps.state.${k.state}`)}>
               <Stack align="flex-start">
                 {k.error && <Text size="sm">{k.error}</Text>}
                 <Group>

@@ -27,7 +27,7 @@ export const revokeKey = (path: KeyPath) =>
 export const Revoked = ({ of }: { of: KeyRevocation }) => (
   <>
     {of.error && (
-      <Alert color="red" variant="light" role="alert" lang="en">
+      <Alert color="red" role="alert" lang="en">
         {of.error}
       </Alert>
     )}
@@ -66,7 +66,7 @@ export const NotReady = ({ of: k, path }: { of: ApplicationKey; path?: KeyPath }
   if (!k.not_ready) return null
   const canRetry = Boolean(k.missing_scopes ?? k.missing_audiences)
   return (
-    <Alert color="yellow" variant="light" role="status" title={t('apps.not_ready')}>
+    <Alert color="yellow" role="status" title={t('apps.not_ready')}>
       <Stack align="flex-start" gap="xs">
         {(['missing_audiences', 'missing_scopes', 'unconfirmed_apis'] as const).map(
           (what) =>
@@ -112,8 +112,6 @@ export const Secrets = ({ path }: { path: KeyPath }) => {
         { head: t('apps.secret_of'), cell: named },
         { head: t('registration.ends'), cell: (s) => (s.expires_at ? moment(t, s.expires_at) : t('common.never')) },
         {
-          head: `!${t('common.actions')}`,
-          end: true,
           cell: (s) =>
             several && (
               <Danger

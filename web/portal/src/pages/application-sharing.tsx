@@ -58,8 +58,6 @@ export const Sharing = ({ a }: { a: Application }) => {
               { head: t('apps.tenant'), cell: (s) => s.tenant },
               { head: t('common.status'), cell: (s) => t(`apps.share.${s.state}`) },
               {
-                head: `!${t('common.actions')}`,
-                end: true,
                 cell: (s) =>
                   s.state !== 'ended'
                     ? end(t('apps.end_share'), s.tenant, (tenants) => tenants.filter((x) => x !== s.tenant), true)

@@ -1,6 +1,6 @@
-import { Alert, Anchor, Group } from '@mantine/core'
+import { Alert, Group } from '@mantine/core'
 import { useState } from 'react'
-import { Link, useLocation, useSearch } from 'wouter'
+import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { useAct } from '../parts/act'
@@ -14,7 +14,7 @@ import { Failure } from '../parts/failure'
 import { KnownSecrets } from '../parts/known-secrets'
 import { Rows } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
-import { Empty, Section, State } from '../parts/parts'
+import { Empty, Section, State, To } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
@@ -67,7 +67,7 @@ const Theirs = ({ a }: { a: Application }) => {
       }
       notices={
         <>
-          <Alert variant="light" role="note" title={t('apps.offered', { tenant: a.owner_tenant ?? '' })}>
+          <Alert role="note" title={t('apps.offered', { tenant: a.owner_tenant ?? '' })}>
             {t(isActive ? 'apps.accepted_help' : 'apps.offered_help')}
           </Alert>
           <Failure error={accept.error} />
@@ -175,7 +175,7 @@ const Ours = ({ a }: { a: Application }) => {
       notices={
         <>
           {a.suspended && (
-            <Alert color="yellow" variant="light" role="status">
+            <Alert color="yellow" role="status">
               {t(a.enabled === false ? 'apps.disabled_help' : 'apps.suspended_help')}
             </Alert>
           )}
@@ -242,9 +242,9 @@ const Ours = ({ a }: { a: Application }) => {
               {
                 head: t('explain.key_manager'),
                 cell: (k) => (
-                  <Anchor component={Link} href={pageOf(id, k.id)}>
+                  <To page={pageOf(id, k.id)}>
                     {managerName(t, k.key_manager, managers.data?.items.find((m) => m.name === k.key_manager)?.display_name)}
-                  </Anchor>
+                  </To>
                 ),
               },
               { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },

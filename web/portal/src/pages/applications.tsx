@@ -1,6 +1,6 @@
-import { Anchor, Textarea, TextInput } from '@mantine/core'
+import { Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import { useAct } from '../parts/act'
@@ -9,22 +9,15 @@ import { Dialog } from '../parts/dialog'
 import { useForm } from '../parts/form'
 import { Listing, Rows } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
-import { Page, Section } from '../parts/parts'
+import { Page, Section, To } from '../parts/parts'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 import { OneApplication, Owner } from './application'
 import { pageOf, lists, type Application } from './application-data'
 import { OneKey } from './application-key'
 
-const Applications = () => (
-  <Routes>
-    <Route path="/applications/:id/:key">{({ id, key }) => <OneKey id={decodeURIComponent(id)} keyId={decodeURIComponent(key)} />}</Route>
-    <Route path="/applications/:id">{({ id }) => <OneApplication id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Applications = () => <Routes of={{ '/applications/:id/:keyId': OneKey, '/applications/:id': OneApplication }} list={All} />
 export default Applications
 
 const All = () => {
@@ -48,11 +41,7 @@ const All = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (a) => (
-              <Anchor component={Link} href={pageOf(a.id)}>
-                {a.name}
-              </Anchor>
-            ),
+            cell: (a) => <To page={pageOf(a.id)}>{a.name}</To>,
           },
           { head: t('common.description'), cell: (a) => a.description ?? '' },
           { head: t('apps.owner'), cell: (a) => <Owner of={a} /> },
@@ -79,11 +68,7 @@ const Suspended = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (a) => (
-              <Anchor component={Link} href={pageOf(a.id)}>
-                {a.name}
-              </Anchor>
-            ),
+            cell: (a) => <To page={pageOf(a.id)}>{a.name}</To>,
           },
           { head: t('apps.owner'), cell: (a) => <Owner of={a} /> },
         ]}

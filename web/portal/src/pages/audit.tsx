@@ -5,7 +5,7 @@ import { useGet } from '../api/queries'
 import { useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
 import { Listing } from '../parts/listing'
-import { Page } from '../parts/parts'
+import { Page, Small } from '../parts/parts'
 import { moment, useText } from '../text/text'
 
 const filters = ['actor', 'action', 'kind', 'target'] as const
@@ -89,9 +89,7 @@ const Audit = () => {
             cell: (r) => (
               <>
                 {r.actor}
-                <Text size="xs" c="dimmed">
-                  {[r.address, r.client && t('audit.through', { client: r.client })].filter(Boolean).join(', ')}
-                </Text>
+                <Small>{[r.address, r.client && t('audit.through', { client: r.client })].filter(Boolean).join(', ')}</Small>
               </>
             ),
           },

@@ -59,7 +59,7 @@ const Entries = ({ kind }: { kind?: BinKind }) => {
         { head: t('bin.deleted_at'), cell: (e) => moment(t, e.deleted_at) },
         { head: t('bin.deleted_by'), cell: (e) => e.deleted_by },
         { head: t('bin.kept_until'), cell: (e) => (e.expires_at ? moment(t, e.expires_at) : t('bin.until_purged')) },
-        { head: `!${t('common.actions')}`, end: true, cell: (e) => <Actions entry={e} /> },
+        { cell: (e) => <Actions entry={e} /> },
       ]}
     />
   )

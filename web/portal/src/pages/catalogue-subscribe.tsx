@@ -1,7 +1,7 @@
-import { Anchor, Checkbox, NativeSelect, Text, Textarea, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useRef, type ReactNode } from 'react'
-import { Link, useLocation } from 'wouter'
+import { useLocation } from 'wouter'
 import { call, collect } from '../api/client'
 import { useAct } from '../parts/act'
 import { adoptAudience, isSubscribable, keyPage, scopesForKey, type Entry, type EntryPage } from '../parts/catalogue'
@@ -10,7 +10,7 @@ import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Rows } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
-import { Section } from '../parts/parts'
+import { Section, To } from '../parts/parts'
 import { kinds } from '../parts/references'
 import { ScopeBoxes } from '../parts/scope-choice'
 import { useRights } from '../parts/session'
@@ -47,11 +47,7 @@ export const OwnSubscriptions = ({ api, contact }: { api: string; contact: React
         columns={[
           {
             head: t('subs.application'),
-            cell: (s) => (
-              <Anchor component={Link} href={pageOf(s.application!)}>
-                {s.application_name}
-              </Anchor>
-            ),
+            cell: (s) => <To page={pageOf(s.application!)}>{s.application_name}</To>,
           },
           ...states,
         ]}

@@ -11,7 +11,7 @@ import { builtIn } from '../parts/mapping'
 import { Markdown, OutsideLink } from '../parts/markdown'
 import { WriteButton } from '../parts/offer'
 import { documentPath, useOperations } from '../parts/openapi'
-import { Copyable, Empty, Loading, Page, Section, type Back } from '../parts/parts'
+import { Copyable, Empty, Hint, Loading, Page, Section, To, type Back } from '../parts/parts'
 import { OfferedPlans } from '../parts/plans'
 import { SessionContext, useRights } from '../parts/session'
 import { WaysIn } from '../parts/ways-in'
@@ -84,9 +84,7 @@ const All = () => {
             head: t('common.name'),
             cell: (a) => (
               <div>
-                <Anchor component={Link} href={entryPage(a.name)}>
-                  {a.title ?? a.name}
-                </Anchor>
+                <To page={entryPage(a.name)}>{a.title ?? a.name}</To>
                 {!a.versions && <DeprecatedBadge of={a} />}
                 {a.summary && (
                   <Text size="sm" c="dimmed" lineClamp={2} maw={480}>
@@ -230,17 +228,15 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
       state={
         !api.versions &&
         api.version && (
-          <Text size="sm" c="dimmed">
+          <Hint>
             {t('cluster.version')} {api.version}
-          </Text>
+          </Hint>
         )
       }
     >
       {api.versions && (
         <Group component="nav" aria-label={t('catalogue.versions')} gap="0.25rem 1rem">
-          <Text size="sm" c="dimmed">
-            {t('catalogue.versions')}
-          </Text>
+          <Hint>{t('catalogue.versions')}</Hint>
           <Versions of={api} current={name} />
         </Group>
       )}
@@ -277,9 +273,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
       )}
       <Section title={t('apis.scopes')}>
         {api.scopes.length === 0 ? (
-          <Text size="sm" c="dimmed">
-            {t('catalogue.no_scopes')}
-          </Text>
+          <Hint>{t('catalogue.no_scopes')}</Hint>
         ) : (
           <Rows
             rows={api.scopes}
@@ -292,11 +286,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
                   (s.display_name || s.description) && (
                     <>
                       {s.display_name}
-                      {s.description && (
-                        <Text size="sm" c="dimmed">
-                          {s.description}
-                        </Text>
-                      )}
+                      {s.description && <Hint>{s.description}</Hint>}
                     </>
                   ),
               },

@@ -1,7 +1,7 @@
 import { NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { Route, Switch as Routes, useLocation } from 'wouter'
+import { useLocation } from 'wouter'
 import { call, segmentOf } from '../api/client'
 import { useGet } from '../api/queries'
 import { AccessPreview, tryCall } from '../parts/access-changes'
@@ -18,9 +18,10 @@ import { useEdit, useForm } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
 import { numberOf, words } from '../parts/parse'
-import { Copyable, Page, Section, State, type Back } from '../parts/parts'
+import { Copyable, Hint, Page, Section, State, type Back } from '../parts/parts'
 import { AudiencePicker, ListPicker, Picker, ScopesPicker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { TypSelect, type Typ } from '../parts/typ'
 import { ClientUsage } from '../parts/usage'
@@ -49,14 +50,7 @@ const kinds = {
 type Kind = keyof typeof kinds
 const redirects = (kind: Kind) => kinds[kind].grant_types[0] === 'authorization_code'
 
-const Clients = () => (
-  <Routes>
-    <Route path="/clients/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Clients = () => <Routes of={{ '/clients/:id': One }} list={All} />
 export default Clients
 
 const All = () => {
@@ -282,11 +276,7 @@ const Approval = ({ of: c }: { of: Client }) => {
             onChange={(e) => approve.mutate(e.currentTarget.checked)}
           />
         )}
-        {c.approved_by && (
-          <Text size="sm" c="dimmed">
-            {t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}
-          </Text>
-        )}
+        {c.approved_by && <Hint>{t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}</Hint>}
         {c.waiting && (
           <>
             <Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text>

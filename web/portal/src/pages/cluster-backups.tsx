@@ -60,7 +60,7 @@ const RestoreReport = ({ result }: { result: Restored }) => {
         )
       })}
       {result.warnings?.map((warning) => (
-        <Alert key={warning} color="yellow" variant="light" role="note">
+        <Alert key={warning} color="yellow" role="note">
           {warning}
         </Alert>
       ))}

@@ -3,7 +3,7 @@ import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
-import { Loading, Section } from '../parts/parts'
+import { Loading, Section, Small } from '../parts/parts'
 import { Rotation } from '../parts/rotation'
 import { moment, useText } from '../text/text'
 
@@ -36,17 +36,13 @@ export const Keys = () => {
               cell: (k) => (
                 <>
                   <Text size="sm">{t(`cluster.key.${k.name as Name}`)}</Text>
-                  <Text size="xs" c="dimmed">
-                    {k.name}
-                  </Text>
+                  <Small>{k.name}</Small>
                 </>
               ),
             },
             { head: t('cluster.version'), end: true, cell: (k) => k.version },
             { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
             {
-              head: `!${t('common.actions')}`,
-              end: true,
               cell: ({ name }) => (
                 <Rotation
                   subtle

@@ -79,7 +79,7 @@ export const Lost = ({ teller, nodes }: { teller?: string; nodes: (string | unde
   const t = useText()
   const others = nodes.filter((n) => n && n !== location.host)
   return (
-    <Alert color="yellow" variant="light" role="status">
+    <Alert color="yellow" role="status">
       {teller ? (
         t('cluster.told_by', { node: teller })
       ) : (

@@ -11,7 +11,7 @@ import { Failure } from '../parts/failure'
 import { ClusterHealth, GatewayHealth } from '../parts/health'
 import { Rows } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
-import { Copyable, Figure, Loading, Page, Section } from '../parts/parts'
+import { Copyable, Figure, Loading, Page, Section, Small } from '../parts/parts'
 import { QuorumWarning, RegionNotes } from '../parts/quorum'
 import { Ref } from '../parts/record'
 import { Form, Submit } from '../parts/submit'
@@ -85,16 +85,14 @@ const Cluster = () => {
                 <Text size="sm" fw={n.role === 'leader' ? 700 : 400}>
                   {n.id}
                 </Text>
-                <Text size="xs" c="dimmed">
-                  {[n.region, n.api_addr].filter(Boolean).join(' · ')}
-                </Text>
+                <Small>{[n.region, n.api_addr].filter(Boolean).join(' · ')}</Small>
               </>
             ),
           },
           {
             head: t('common.status'),
             cell: (n) => (
-              <Badge variant="light" color={colours[n.state]} title={n.reason}>
+              <Badge color={colours[n.state]} title={n.reason}>
                 {t(`cluster.state.${n.state}`)}
               </Badge>
             ),
@@ -130,8 +128,6 @@ const Cluster = () => {
           },
           { head: t('cluster.version'), cell: (n) => n.version ?? '' },
           {
-            head: `!${t('common.actions')}`,
-            end: true,
             cell: (n) => (
               <Group gap={4} justify="flex-end" wrap="nowrap">
                 {n.suffrage === 'nonvoter' && (
@@ -213,9 +209,7 @@ const SlowestGateways = () => {
             cell: (g) => (
               <>
                 <Ref of="gateways" value={g.id} name={g.name} />
-                <Text size="xs" c="dimmed">
-                  {g.instance}
-                </Text>
+                <Small>{g.instance}</Small>
               </>
             ),
           },

@@ -1,5 +1,5 @@
-import { Anchor, Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -8,9 +8,10 @@ import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Page, Section, State, type Back } from '../parts/parts'
+import { Page, Section, State, To, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 
@@ -20,17 +21,7 @@ type Rule = components['schemas']['CrossAppRule']
 
 const pageOf = (name: string) => `/cross-app/rules/${idOf(name)}`
 
-const CrossApp = () => (
-  <Routes>
-    <Route path="/cross-app/new">
-      <New />
-    </Route>
-    <Route path="/cross-app/rules/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const CrossApp = () => <Routes of={{ '/cross-app/new': New, '/cross-app/rules/:id': One }} list={All} />
 export default CrossApp
 
 const All = () => {
@@ -54,11 +45,7 @@ const All = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (r) => (
-              <Anchor component={Link} href={pageOf(r.name)}>
-                {r.name}
-              </Anchor>
-            ),
+            cell: (r) => <To page={pageOf(r.name)}>{r.name}</To>,
           },
           { head: t('cross.client'), cell: (r) => <Ref of="clients" value={r.client_id} /> },
           {

@@ -5,7 +5,7 @@ import { call, root } from '../api/client'
 import { Expiring } from '../parts/expiring'
 import { Failure } from '../parts/failure'
 import { ClusterHealth, GatewayHealth, Health, useGateways } from '../parts/health'
-import { Figure, Section } from '../parts/parts'
+import { Figure, Hint, Section, Small } from '../parts/parts'
 import { useStatus } from '../parts/quorum'
 import { useRights } from '../parts/session'
 import { TrafficChart } from '../parts/traffic'
@@ -80,9 +80,7 @@ const Line = ({ text, notes }: { text: string; notes: (string | undefined)[] }) 
     <Text size="sm" lineClamp={2}>
       {text}
     </Text>
-    <Text size="xs" c="dimmed">
-      {notes.filter(Boolean).join(' · ')}
-    </Text>
+    <Small>{notes.filter(Boolean).join(' · ')}</Small>
   </div>
 )
 
@@ -97,11 +95,7 @@ const LatestRefusals = () => {
     <Section title={t('overview.refusals')} actions={<More to="/refusals" label={t('usage.all')} />}>
       <Stack gap="xs">
         <Failure error={error} />
-        {data?.items.length === 0 && (
-          <Text size="sm" c="dimmed">
-            {t('refusals.empty')}
-          </Text>
-        )}
+        {data?.items.length === 0 && <Hint>{t('refusals.empty')}</Hint>}
         {data?.items.map((r, i) => (
           <Line
             key={i}
@@ -126,11 +120,7 @@ const LaggingGateways = () => {
     <Section title={t('overview.lagging')} actions={<More to="/gateways" label={t('overview.all_gateways')} />}>
       <Stack gap="xs">
         <Failure error={error} />
-        {!error && data?.lagging.length === 0 && (
-          <Text size="sm" c="dimmed">
-            {t(data.total ? 'overview.no_lag' : 'next.gateway')}
-          </Text>
-        )}
+        {!error && data?.lagging.length === 0 && <Hint>{t(data.total ? 'overview.no_lag' : 'next.gateway')}</Hint>}
         {data?.lagging.slice(0, mostShown).map((g) => (
           <Line
             key={`${g.id} ${g.instance}`}

@@ -38,9 +38,9 @@ const Decode = () => {
           <WouldPass token={token} />
         </Group>
       )}
-      {token.startsWith('kr1_') && <Alert variant="light">{t('decode.opaque', { time: moment(t, endOf(token)) })}</Alert>}
+      {token.startsWith('kr1_') && <Alert>{t('decode.opaque', { time: moment(t, endOf(token)) })}</Alert>}
       {token && !read && !token.startsWith('kr1_') && (
-        <Alert color="yellow" variant="light" role="status">
+        <Alert color="yellow" role="status">
           {t('decode.not')}
         </Alert>
       )}

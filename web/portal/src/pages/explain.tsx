@@ -71,7 +71,7 @@ const Explain = () => {
       </Form>
       {answer && (
         <Section title={answer.accepted ? t('explain.accepted') : t('explain.refused', { reason: answer.reason })}>
-          <Alert role="status" color={answer.accepted ? 'green' : 'red'} variant="light">
+          <Alert role="status" color={answer.accepted ? 'green' : 'red'}>
             {answer.detail}
           </Alert>
           {answer.scope && (

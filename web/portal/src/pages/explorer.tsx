@@ -46,7 +46,7 @@ const Explorer = () => {
                     opened={chosen === id}
                     onClick={() => setChosen(chosen === id ? undefined : id)}
                     leftSection={
-                      <Badge w={70} color={colours[o.method]} variant="light">
+                      <Badge w={70} color={colours[o.method]}>
                         {o.method}
                       </Badge>
                     }

@@ -1,7 +1,7 @@
-import { Checkbox, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, Stack, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { Route, Switch as Routes, useSearch } from 'wouter'
+import { useSearch } from 'wouter'
 import { call, collect, root } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -12,9 +12,10 @@ import { useForm } from '../parts/form'
 import { Listing, Rows, type Column } from '../parts/listing'
 import { NextStep } from '../parts/next-step'
 import { WriteButton } from '../parts/offer'
-import { Copyable, Empty, Page, Section, State, type Back } from '../parts/parts'
+import { Copyable, Empty, Page, Section, Small, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Delete, RecordPage, Ref, refs, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { quote } from '../parts/snippets'
 import { Form, Submit } from '../parts/submit'
 import { moment, span, useText } from '../text/text'
@@ -24,14 +25,7 @@ const back: Back = { to: '/gateways', label: 'gateways.title' }
 
 type Process = components['schemas']['GatewayList']['items'][number]
 
-const Gateways = () => (
-  <Routes>
-    <Route path="/gateways/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Gateways = () => <Routes of={{ '/gateways/:id': One }} list={All} />
 export default Gateways
 
 const useProcessColumns = (): Column<Process>[] => {
@@ -48,8 +42,6 @@ const useProcessColumns = (): Column<Process>[] => {
     },
     { head: t('gateways.mode'), cell: (g) => (g.fail_mode ? t(`gateways.mode.${g.fail_mode}`) : '') },
     {
-      head: `!${t('common.actions')}`,
-      end: true,
       cell: (g) =>
         g.instance &&
         !g.live && (
@@ -145,16 +137,8 @@ const All = () => {
             cell: (g) => (
               <>
                 {g.deleted ? g.name || g.id : <Ref of="gateways" value={g.id} name={g.name} />}
-                {g.instance !== g.name && (
-                  <Text size="xs" c="dimmed">
-                    {g.instance}
-                  </Text>
-                )}
-                {g.revocations_only && (
-                  <Text size="xs" c="dimmed">
-                    {t('gateways.revocations_only')}
-                  </Text>
-                )}
+                {g.instance !== g.name && <Small>{g.instance}</Small>}
+                {g.revocations_only && <Small>{t('gateways.revocations_only')}</Small>}
               </>
             ),
           },

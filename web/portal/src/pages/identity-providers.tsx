@@ -1,30 +1,27 @@
-import { Anchor, Stack } from '@mantine/core'
-import { Link, Route, Switch as Routes } from 'wouter'
+import { Stack } from '@mantine/core'
+import { Link } from 'wouter'
 import { base, call } from '../api/client'
 import { BinLink } from '../parts/bin'
 import { fewRows, Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Copyable, Page, Section, State } from '../parts/parts'
+import { Copyable, Page, Section, State, To } from '../parts/parts'
+import { Routes } from '../parts/routes'
 import { useText } from '../text/text'
 import { NewProvider, OneProvider } from './identity-provider'
 import { at } from './provider-list'
 import { NewService, OneService } from './service-provider'
 
 const Elsewhere = () => (
-  <Routes>
-    <Route path={`${at}/new`}>
-      <NewProvider />
-    </Route>
-    <Route path={`${at}/new-application`}>
-      <NewService />
-    </Route>
-    <Route path={`${at}/provider/:id`}>{({ id }) => <OneProvider id={decodeURIComponent(id)} />}</Route>
-    <Route path={`${at}/application/:id`}>{({ id }) => <OneService id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
+  <Routes
+    of={{
+      [`${at}/new`]: NewProvider,
+      [`${at}/new-application`]: NewService,
+      [`${at}/provider/:id`]: OneProvider,
+      [`${at}/application/:id`]: OneService,
+    }}
+    list={All}
+  />
 )
 export default Elsewhere
 
@@ -50,11 +47,7 @@ const All = () => {
           columns={[
             {
               head: t('common.name'),
-              cell: (p) => (
-                <Anchor component={Link} href={`${at}/provider/${idOf(p.name)}`}>
-                  {p.display_name || p.name}
-                </Anchor>
-              ),
+              cell: (p) => <To page={`${at}/provider/${idOf(p.name)}`}>{p.display_name || p.name}</To>,
             },
             { head: t('providers.kind'), cell: (p) => (p.kind === 'saml' ? 'SAML 2.0' : 'OpenID Connect') },
             { head: t('issuers.issuer'), cell: (p) => p.issuer ?? '' },
@@ -82,11 +75,7 @@ const All = () => {
             columns={[
               {
                 head: t('common.name'),
-                cell: (s) => (
-                  <Anchor component={Link} href={`${at}/application/${idOf(s.entity_id)}`}>
-                    {s.display_name || s.entity_id}
-                  </Anchor>
-                ),
+                cell: (s) => <To page={`${at}/application/${idOf(s.entity_id)}`}>{s.display_name || s.entity_id}</To>,
               },
               { head: t('providers.entity'), cell: (s) => s.entity_id },
               { head: t('common.status'), cell: (s) => <State on={s.enabled ?? true} /> },

@@ -1,5 +1,5 @@
-import { Anchor, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -12,9 +12,10 @@ import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, 
 import { extractEntity } from '../parts/metadata'
 import { WriteButton } from '../parts/offer'
 import { lines } from '../parts/parse'
-import { Page, Section, State, type Back } from '../parts/parts'
+import { Page, Section, State, To, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { RoleMappingInput } from '../parts/rows-input'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { Form, Submit } from '../parts/submit'
@@ -24,17 +25,7 @@ const lists = ['issuers'] as const
 const back: Back = { to: '/issuers', label: 'issuers.title' }
 type Issuer = components['schemas']['TrustedIssuer']
 
-const Issuers = () => (
-  <Routes>
-    <Route path="/issuers/new">
-      <New />
-    </Route>
-    <Route path="/issuers/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Issuers = () => <Routes of={{ '/issuers/new': New, '/issuers/:id': One }} list={All} />
 export default Issuers
 
 const All = () => {
@@ -58,11 +49,7 @@ const All = () => {
         columns={[
           {
             head: t('issuers.issuer'),
-            cell: (i) => (
-              <Anchor component={Link} href={`/issuers/${idOf(i.name)}`}>
-                {i.name === i.issuer ? i.name : `${i.name} (${i.issuer})`}
-              </Anchor>
-            ),
+            cell: (i) => <To page={`/issuers/${idOf(i.name)}`}>{i.name === i.issuer ? i.name : `${i.name} (${i.issuer})`}</To>,
           },
           { head: t('providers.kind'), cell: (i) => t(`issuers.kind.${i.kind ?? 'jwt'}`) },
           { head: t('clients.scope'), cell: (i) => refs('scopes', i.scopes) },

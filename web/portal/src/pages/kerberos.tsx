@@ -1,6 +1,6 @@
 import { Checkbox, FileInput, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -14,6 +14,7 @@ import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
+import { Routes } from '../parts/routes'
 import { RoleMappingInput } from '../parts/rows-input'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
@@ -22,17 +23,7 @@ const lists = ['realms'] as const
 const back: Back = { to: '/kerberos', label: 'kerberos.title' }
 type Realm = components['schemas']['KerberosRealm']
 
-const Kerberos = () => (
-  <Routes>
-    <Route path="/kerberos/new">
-      <New />
-    </Route>
-    <Route path="/kerberos/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Kerberos = () => <Routes of={{ '/kerberos/new': New, '/kerberos/:id': One }} list={All} />
 export default Kerberos
 
 const All = () => {

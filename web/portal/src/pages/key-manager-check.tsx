@@ -10,7 +10,7 @@ import { useForm } from '../parts/form'
 import { Rows } from '../parts/listing'
 import { isObject } from '../parts/merge'
 import { WriteButton } from '../parts/offer'
-import { Section } from '../parts/parts'
+import { Hint, Section } from '../parts/parts'
 import { useWork } from '../parts/work'
 import { useText } from '../text/text'
 
@@ -168,7 +168,7 @@ export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
               {
                 head: t('managers.check_works'),
                 cell: (s) => (
-                  <Badge variant="light" color={colours[outcomeOf(s)]} miw="max-content">
+                  <Badge color={colours[outcomeOf(s)]} miw="max-content">
                     {t(`managers.check_${outcomeOf(s)}`)}
                   </Badge>
                 ),
@@ -178,11 +178,7 @@ export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
                 cell: (s) => (
                   <>
                     {s.detail}
-                    {s.fix && (
-                      <Text size="sm" c="dimmed">
-                        {s.fix}
-                      </Text>
-                    )}
+                    {s.fix && <Hint>{s.fix}</Hint>}
                     {commandOf(s) && <Code>{s.command}</Code>}
                   </>
                 ),

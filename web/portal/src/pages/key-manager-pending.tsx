@@ -1,4 +1,4 @@
-import { Button, Group, Text } from '@mantine/core'
+import { Button, Group } from '@mantine/core'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
@@ -8,7 +8,7 @@ import { Danger } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
-import { Section } from '../parts/parts'
+import { Section, Small } from '../parts/parts'
 import { Ref } from '../parts/record'
 import { moment, useText } from '../text/text'
 
@@ -37,9 +37,7 @@ export const PendingChanges = () => {
             cell: (e) => (
               <>
                 {t('managers.pending_delete')}
-                <Text size="xs" c="dimmed">
-                  {e.client_name || e.consumer_key}
-                </Text>
+                <Small>{e.client_name || e.consumer_key}</Small>
               </>
             ),
           },
@@ -48,13 +46,11 @@ export const PendingChanges = () => {
             cell: (e) => (
               <>
                 {e.given_up ? t('managers.pending_given_up') : t('managers.pending_next', { time: moment(t, e.next_at) })}
-                <Text size="xs" c="dimmed">
-                  {e.error}
-                </Text>
+                <Small>{e.error}</Small>
               </>
             ),
           },
-          { head: `!${t('common.actions')}`, end: true, cell: (e) => <Settle of={e} /> },
+          { cell: (e) => <Settle of={e} /> },
         ]}
       />
       {pending.next_cursor && limit < 1000 && (

@@ -63,7 +63,7 @@ export const OneManager = ({ id }: { id: string }) => {
       state={
         <>
           <State on={m.enabled} />
-          {m.global && <Badge variant="light">{t('managers.global')}</Badge>}
+          {m.global && <Badge>{t('managers.global')}</Badge>}
         </>
       }
       actions={

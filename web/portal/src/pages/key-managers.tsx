@@ -1,5 +1,5 @@
 import { Badge, Group } from '@mantine/core'
-import { Link, Route, Switch as Routes, useSearch } from 'wouter'
+import { Link, useSearch } from 'wouter'
 import { call } from '../api/client'
 import { BinLink } from '../parts/bin'
 import { Listing } from '../parts/listing'
@@ -7,22 +7,13 @@ import { builtIn } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
 import { Page, State } from '../parts/parts'
 import { isLoaded, Ref, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { useText } from '../text/text'
 import { back, OneManager, useConnectors } from './key-manager'
 import { NewManagerForm } from './key-manager-form'
 import { PendingChanges } from './key-manager-pending'
 
-const KeyManagers = () => (
-  <Routes>
-    <Route path="/key-managers/new">
-      <New />
-    </Route>
-    <Route path="/key-managers/:id">{({ id }) => <OneManager id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const KeyManagers = () => <Routes of={{ '/key-managers/new': New, '/key-managers/:id': OneManager }} list={All} />
 export default KeyManagers
 
 const All = () => {
@@ -59,7 +50,7 @@ const All = () => {
             cell: (m) => (
               <Group gap={4}>
                 <State on={m.enabled} />
-                {m.global && <Badge variant="light">{t('managers.global')}</Badge>}
+                {m.global && <Badge>{t('managers.global')}</Badge>}
               </Group>
             ),
           },

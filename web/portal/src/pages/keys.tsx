@@ -63,11 +63,7 @@ const Keys = () => {
               { head: t('keys.signer'), cell: (k) => k.signer },
               {
                 head: t('common.status'),
-                cell: (k) => (
-                  <Badge variant="light" color={colours[k.state]}>
-                    {t(`keys.state.${k.state}`)}
-                  </Badge>
-                ),
+                cell: (k) => <Badge color={colours[k.state]}>{t(`keys.state.${k.state}`)}</Badge>,
               },
               { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
               { head: t('keys.next'), cell: (k) => future(t, k) },
@@ -111,11 +107,7 @@ const Saml = () => {
         columns={[
           {
             head: t('common.status'),
-            cell: (k) => (
-              <Badge variant="light" color={colours[k.state]}>
-                {t(k.state === 'retired' ? 'keys.saml_retired' : `keys.state.${k.state}`)}
-              </Badge>
-            ),
+            cell: (k) => <Badge color={colours[k.state]}>{t(k.state === 'retired' ? 'keys.saml_retired' : `keys.state.${k.state}`)}</Badge>,
           },
           { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
           { head: t('keys.signs'), cell: (k) => moment(t, k.signs_from) },

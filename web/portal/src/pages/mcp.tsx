@@ -10,7 +10,7 @@ import { idOf } from '../parts/mapping'
 import { isSame } from '../parts/merge'
 import { findMissing, MissingNames, replaceWord } from '../parts/missing'
 import { words } from '../parts/parse'
-import { Copyable, Section } from '../parts/parts'
+import { Copyable, Hint, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { SessionContext, useOwns, useRights } from '../parts/session'
 import { quote } from '../parts/snippets'
@@ -238,9 +238,7 @@ export const Setup = ({ api }: { api: API }) => {
         {isClosed && <Warnings of={[`${t('mcp.closed')} ${t(admin ? 'mcp.closed_admin' : 'mcp.closed_ask')}`]} />}
         <Copyable label={t('mcp.gateway')} value={gateway} />
         <Copyable label={t('mcp.client')} value={JSON.stringify({ mcpServers: { [api.name]: { type: 'http', url: address } } }, null, 2)} />
-        <Text size="sm" c="dimmed">
-          {t('mcp.own_proxy')}
-        </Text>
+        <Hint>{t('mcp.own_proxy')}</Hint>
       </Stack>
     </Section>
   )

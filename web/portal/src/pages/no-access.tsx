@@ -1,7 +1,7 @@
 import { Anchor, Box, Text } from '@mantine/core'
-import { Link, useLocation } from 'wouter'
+import { useLocation } from 'wouter'
 import { base } from '../api/client'
-import { Page, Section } from '../parts/parts'
+import { Page, Section, To } from '../parts/parts'
 import { useText } from '../text/text'
 import { TokenForm } from './sign-in'
 
@@ -12,9 +12,7 @@ export const NoAccess = ({ title, mayOperate }: { title: string; mayOperate: boo
   if (!mayOperate)
     return (
       <Page title={title} intro={t('no_access.intro')}>
-        <Anchor component={Link} href={`~${base}/portal`}>
-          {t('app.home')}
-        </Anchor>
+        <To page={`~${base}/portal`}>{t('app.home')}</To>
       </Page>
     )
   return (

@@ -1,4 +1,4 @@
-import { Anchor, Badge, Text } from '@mantine/core'
+import { Anchor, Badge } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link } from 'wouter'
@@ -6,7 +6,7 @@ import { call, collect } from '../api/client'
 import type { components } from '../api/schema'
 import { Failure } from '../parts/failure'
 import { Rows, type Column } from '../parts/listing'
-import { Section } from '../parts/parts'
+import { Hint, Section } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
 import { kinds } from '../parts/references'
 import { nameOf, Review, shorten } from '../parts/review'
@@ -53,11 +53,7 @@ export const Waiting = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
       {!(isEmpty && (hidesEmpty || waiting.isPending || unconfirmed.isPending)) && (
         <Section title={t('home.waiting')} actions={all}>
           <Failure error={error} />
-          {isEmpty && (
-            <Text size="sm" c="dimmed">
-              {t('home.nothing_waits')}
-            </Text>
-          )}
+          {isEmpty && <Hint>{t('home.nothing_waits')}</Hint>}
           <ul className="tasks">
             {requests.slice(0, mostTasks).map((s) => (
               <Task
@@ -132,11 +128,7 @@ export const BusyAPIs = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
           <Anchor component={Link} href={`${kinds.apis.page(u.api)}?tab=usage`} mr="xs">
             {u.api}
           </Anchor>
-          {failingOf(u) > 0 && (
-            <Badge variant="light" color="red" autoContrast>
-              {t('home.failing', { share: percent(failingOf(u)) })}
-            </Badge>
-          )}
+          {failingOf(u) > 0 && <Badge color="red">{t('home.failing', { share: percent(failingOf(u)) })}</Badge>}
         </>
       ),
     },
@@ -162,15 +154,7 @@ export const BusyAPIs = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
       }
     >
       <Failure error={error} />
-      {rows.length > 0 ? (
-        <Rows rows={rows} rowKey={(u) => u.api} columns={columns} />
-      ) : (
-        data && (
-          <Text size="sm" c="dimmed">
-            {t('calls.empty')}
-          </Text>
-        )
-      )}
+      {rows.length > 0 ? <Rows rows={rows} rowKey={(u) => u.api} columns={columns} /> : data && <Hint>{t('calls.empty')}</Hint>}
     </Section>
   )
 }

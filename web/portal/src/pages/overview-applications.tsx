@@ -6,7 +6,7 @@ import { listOpenUsage } from '../parts/calls'
 import { DeprecatedBadge } from '../parts/deprecation'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
-import { Loading, Section } from '../parts/parts'
+import { Hint, Loading, Section, Small, To } from '../parts/parts'
 import { describeLimits } from '../parts/plans'
 import { stateColours, titleOf } from '../parts/subscriptions'
 import { Task, TaskLink } from '../parts/task'
@@ -109,17 +109,9 @@ export const OwnApplications = () => {
                     {a.name}
                   </Anchor>
                 </Title>
-                {a.suspended && (
-                  <Badge variant="light" color="gray" autoContrast>
-                    {t(a.enabled === false ? 'common.disabled' : 'apps.suspended')}
-                  </Badge>
-                )}
+                {a.suspended && <Badge color="gray">{t(a.enabled === false ? 'common.disabled' : 'apps.suspended')}</Badge>}
               </Group>
-              {!all.some((one) => one.a === a) && (
-                <Text size="sm" c="dimmed">
-                  {t('subs.empty')}
-                </Text>
-              )}
+              {!all.some((one) => one.a === a) && <Hint>{t('subs.empty')}</Hint>}
               {all
                 .filter((one) => one.a === a)
                 .map(({ s }) => (
@@ -140,9 +132,7 @@ export const OwnApplications = () => {
                 head: t('api_keys.api'),
                 cell: (r) => (
                   <>
-                    <Anchor component={Link} href={usagePage(r.s)}>
-                      {titleOf(r.s)}
-                    </Anchor>
+                    <To page={usagePage(r.s)}>{titleOf(r.s)}</To>
                     <Text size="xs" c="dimmed" miw="9rem">
                       {r.a.name} · {t(`apps.type.${r.key_type}`)}
                     </Text>
@@ -178,12 +168,12 @@ const Subscribed = ({ of: s, usage }: { of: Access; usage?: Usage }) => {
           {titleOf(s)}
         </Text>
         {s.state !== 'active' && (
-          <Badge variant="light" color={stateColours[s.state]} autoContrast ml="xs">
+          <Badge color={stateColours[s.state]} ml="xs">
             {t(`subs.state.${s.state}`)}
           </Badge>
         )}
         {s.api_disabled && (
-          <Badge variant="light" color="gray" autoContrast ml="xs">
+          <Badge color="gray" ml="xs">
             {t('subs.api_disabled')}
           </Badge>
         )}
@@ -195,9 +185,7 @@ const Subscribed = ({ of: s, usage }: { of: Access; usage?: Usage }) => {
         )}
       </Group>
       {s.state === 'active' && usage && !limits.length && (
-        <Text size="xs" c="dimmed">
-          {usage.plan ? describeLimits(t, usage.plan) : t('plans.unlimited')}
-        </Text>
+        <Small>{usage.plan ? describeLimits(t, usage.plan) : t('plans.unlimited')}</Small>
       )}
       {limits.map((l) => {
         const name = `${t(`calls.left.${l.kind}`)} · ${t(`apps.type.${l.key_type}`)}`
@@ -205,9 +193,7 @@ const Subscribed = ({ of: s, usage }: { of: Access; usage?: Usage }) => {
         return (
           <div key={name}>
             <Group justify="space-between" gap={0} mb={2}>
-              <Text size="xs" c="dimmed">
-                {name}
-              </Text>
+              <Small>{name}</Small>
               <Text size="xs" fw={600} c={tone && `var(--${tone})`}>
                 {t('calls.left_of', { left: count(t, l.remaining), limit: count(t, l.limit) })}
               </Text>

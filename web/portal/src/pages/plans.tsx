@@ -1,5 +1,5 @@
-import { Anchor, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -9,9 +9,10 @@ import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
 import { wholeOf } from '../parts/parse'
-import { Page, Section, type Back } from '../parts/parts'
+import { Page, Section, To, type Back } from '../parts/parts'
 import { describeLimits, limitKinds } from '../parts/plans'
 import { Delete, isLoaded, RecordPage, settingsTab, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
@@ -21,17 +22,7 @@ type Plan = components['schemas']['Plan']
 
 const pageOf = (name: string) => `/plans/named/${idOf(name)}`
 
-const Plans = () => (
-  <Routes>
-    <Route path="/plans/new">
-      <New />
-    </Route>
-    <Route path="/plans/named/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Plans = () => <Routes of={{ '/plans/new': New, '/plans/named/:id': One }} list={All} />
 export default Plans
 
 const All = () => {
@@ -55,11 +46,7 @@ const All = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (p) => (
-              <Anchor component={Link} href={pageOf(p.name)}>
-                {p.name}
-              </Anchor>
-            ),
+            cell: (p) => <To page={pageOf(p.name)}>{p.name}</To>,
           },
           { head: t('plans.limits'), cell: (p) => describeLimits(t, p) },
           { head: t('common.description'), cell: (p) => p.description },

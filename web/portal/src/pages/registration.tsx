@@ -48,8 +48,6 @@ const Registration = () => {
             { head: t('registration.left'), cell: (x) => (x.uses_left === undefined ? t('registration.any') : count(t, x.uses_left)) },
             { head: t('registration.ends'), cell: (x) => moment(t, x.expires_at) },
             {
-              head: `!${t('common.actions')}`,
-              end: true,
               cell: (x) => (
                 <Danger
                   subtle

@@ -170,7 +170,7 @@ const Affected = ({ target }: { target: Target }) => {
       </Text>
     )
   return (
-    <Alert variant="light" color="blue" role="status" title={t('revoke.affected')}>
+    <Alert color="blue" role="status" title={t('revoke.affected')}>
       {party(t('users.title'), x.users)}
       {party(t('clients.title'), x.clients)}
       {x.sessions > 0 && (

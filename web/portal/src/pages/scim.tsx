@@ -1,6 +1,6 @@
-import { Anchor, Checkbox, Radio, Stack, Switch, Text, TextInput } from '@mantine/core'
+import { Checkbox, Radio, Stack, Switch, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -11,11 +11,12 @@ import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Copyable, Page, Section, State, type Back } from '../parts/parts'
+import { Copyable, Page, Section, Small, State, To, type Back } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
 import { Delete, isLoaded, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 
@@ -25,17 +26,7 @@ type Source = components['schemas']['SCIMSource']
 
 const pageOf = kinds['scim-sources'].page
 
-const Scim = () => (
-  <Routes>
-    <Route path="/scim/new">
-      <New />
-    </Route>
-    <Route path="/scim/sources/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Scim = () => <Routes of={{ '/scim/new': New, '/scim/sources/:id': One }} list={All} />
 export default Scim
 
 const All = () => {
@@ -59,11 +50,7 @@ const All = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (r) => (
-              <Anchor component={Link} href={pageOf(r.name)}>
-                {r.name}
-              </Anchor>
-            ),
+            cell: (r) => <To page={pageOf(r.name)}>{r.name}</To>,
           },
           { head: t('scim.provider'), cell: (r) => r.identity_provider && <Ref of="providers" value={r.identity_provider} /> },
           { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
@@ -184,14 +171,8 @@ const Unjoined = ({ source }: { source: Source }) => {
                 head: t('common.name'),
                 cell: (r) => (
                   <>
-                    <Anchor component={Link} href={`/users/${encodeURIComponent(r.id)}`}>
-                      {r.username}
-                    </Anchor>
-                    {r.administrator && (
-                      <Text size="xs" c="dimmed">
-                        {t('scim.administrator')}
-                      </Text>
-                    )}
+                    <To page={`/users/${encodeURIComponent(r.id)}`}>{r.username}</To>
+                    {r.administrator && <Small>{t('scim.administrator')}</Small>}
                   </>
                 ),
               },

@@ -34,7 +34,7 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
               {t('sign_in.title')}
             </Title>
             {hasText(wrong) && (
-              <Alert color="yellow" variant="light" role="alert">
+              <Alert color="yellow" role="alert">
                 {t(wrong)}
               </Alert>
             )}

@@ -55,7 +55,7 @@ const OpenAPIs = () => {
   if (open.data.length === 0) return <Text size="sm">{t('sign_up.no_open_apis')}</Text>
   const names = open.data.map((api) => api.name).join(', ') + (open.data.length >= mostOpenAPIs ? ' …' : '')
   return (
-    <Alert color="yellow" variant="light" role="status">
+    <Alert color="yellow" role="status">
       {t('sign_up.open_apis', { names })}
     </Alert>
   )
@@ -140,8 +140,6 @@ export const Unapproved = () => {
           { head: t('users.full_name'), cell: (u) => u.name ?? '' },
           { head: t('common.created'), cell: (u) => moment(t, u.created_at) },
           {
-            head: `!${t('common.actions')}`,
-            end: true,
             cell: (u) => (
               <WriteButton size="compact-sm" variant="subtle" {...approve.button(u)}>
                 {t('sign_up.approve')}
@@ -166,7 +164,7 @@ export const SignedUp = ({ user }: { user: Schemas['User'] }) => {
       </Alert>
     )
   return (
-    <Alert color="yellow" variant="light" role="status" title={t('sign_up.waiting')}>
+    <Alert color="yellow" role="status" title={t('sign_up.waiting')}>
       <Stack align="flex-start" gap="xs">
         <Text size="sm">{t('sign_up.waiting_help')}</Text>
         <Failure error={approve.error} />

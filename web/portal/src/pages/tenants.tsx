@@ -1,7 +1,7 @@
 import { Alert, Anchor, Button, ColorInput, Progress, SimpleGrid, Text, Textarea, TextInput } from '@mantine/core'
 import { useMutation, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { useLocation } from 'wouter'
 import { call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct, type Sure } from '../parts/act'
@@ -12,9 +12,10 @@ import { useEdit, useForm } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
 import { lines } from '../parts/parse'
-import { Loading, Page, Section, State, type Back } from '../parts/parts'
+import { Loading, Page, Section, State, To, type Back } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
 import { isLoaded, RecordPage, settingsTab } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import type { Key } from '../text/en'
 import { count, moment, useText, type Text as Texts } from '../text/text'
@@ -44,14 +45,7 @@ const held = (t: Texts, counts: Record<string, number>) =>
 
 const portalOf = (id: string) => `${root}${id === 'default' ? '' : `/t/${id}`}/portal`
 
-const Tenants = () => (
-  <Routes>
-    <Route path="/tenants/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Tenants = () => <Routes of={{ '/tenants/:id': One }} list={All} />
 export default Tenants
 
 const All = () => {
@@ -72,16 +66,12 @@ const All = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (x) => (
-              <Anchor component={Link} href={`/tenants/${x.id}`}>
-                {x.display_name || x.id}
-              </Anchor>
-            ),
+            cell: (x) => <To page={`/tenants/${x.id}`}>{x.display_name || x.id}</To>,
           },
           { head: t('tenants.issuer'), cell: (x) => x.issuer },
           { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
           { head: t('common.status'), cell: (x) => <State on={x.state === 'active'} no={t(`tenants.state.${x.state}`)} /> },
-          { head: `!${t('common.actions')}`, end: true, cell: (x) => <Anchor href={portalOf(x.id)}>{t('tenants.open')}</Anchor> },
+          { cell: (x) => <Anchor href={portalOf(x.id)}>{t('tenants.open')}</Anchor> },
         ]}
       />
       {making && <New onClose={() => setMaking(false)} />}

@@ -1,10 +1,9 @@
-import { Text } from '@mantine/core'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import { Danger } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
-import { Section } from '../parts/parts'
+import { Hint, Section } from '../parts/parts'
 import { Ref } from '../parts/record'
 import { moment, useText } from '../text/text'
 
@@ -45,9 +44,7 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
       >
         <Failure error={sessions.error} />
         {sessions.data?.items.length === 0 ? (
-          <Text size="sm" c="dimmed">
-            {t('users.no_sessions')}
-          </Text>
+          <Hint>{t('users.no_sessions')}</Hint>
         ) : (
           <Rows
             rows={(sessions.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)}
@@ -57,8 +54,6 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
               { head: t('cluster.address'), cell: (s) => s.address ?? '' },
               { head: t('users.browser'), cell: (s) => <span title={s.user_agent}>{browserOf(s.user_agent ?? '')}</span> },
               {
-                head: `!${t('common.actions')}`,
-                end: true,
                 cell: (s) => (
                   <Danger
                     subtle
@@ -83,8 +78,6 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
               { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}`) },
               { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
               {
-                head: `!${t('common.actions')}`,
-                end: true,
                 cell: (c) => (
                   <Danger
                     subtle
@@ -109,8 +102,6 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
               { head: t('explain.client'), cell: (c) => <Ref of="clients" value={c.client_id} /> },
               { head: t('clients.scope'), cell: (c) => c.scopes.join(' ') },
               {
-                head: `!${t('common.actions')}`,
-                end: true,
                 cell: (c) => (
                   <Danger
                     subtle

@@ -1,6 +1,6 @@
 import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -14,6 +14,7 @@ import { lines, wholeOf } from '../parts/parse'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
+import { Routes } from '../parts/routes'
 import { RoleMappingInput } from '../parts/rows-input'
 import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
@@ -31,17 +32,7 @@ const types: { value: Store['type']; label: string }[] = [
   { value: 'freeipa', label: 'FreeIPA' },
 ]
 
-const UserStores = () => (
-  <Routes>
-    <Route path="/user-stores/new">
-      <New />
-    </Route>
-    <Route path="/user-stores/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const UserStores = () => <Routes of={{ '/user-stores/new': New, '/user-stores/:id': One }} list={All} />
 export default UserStores
 
 const All = () => {

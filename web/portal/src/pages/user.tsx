@@ -115,7 +115,7 @@ export const OneUser = ({ id }: { id: string }) => {
         <>
           <SignedUp user={u} />
           {u.locked_until && (
-            <Alert color="yellow" variant="light" role="status">
+            <Alert color="yellow" role="status">
               {t('users.is_locked', { time: moment(t, u.locked_until) })}
             </Alert>
           )}

@@ -1,6 +1,6 @@
 import { Checkbox, PasswordInput, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Route, Switch as Routes, useLocation } from 'wouter'
+import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import { useAct } from '../parts/act'
@@ -12,6 +12,7 @@ import { Listing, Rows } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
 import { Page, Section, State } from '../parts/parts'
 import { Ref } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
 import { SignUpSettings, Unapproved } from './sign-up'
@@ -19,14 +20,7 @@ import { heldRoles, lists, OneUser, unlocking } from './user'
 
 const builtInRoles = ['admin', 'api-developer', 'developer', 'partner'] as const
 
-const Users = () => (
-  <Routes>
-    <Route path="/users/:id">{({ id }) => <OneUser id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Users = () => <Routes of={{ '/users/:id': OneUser }} list={All} />
 export default Users
 
 const All = () => {
@@ -90,8 +84,6 @@ const Locked = () => {
           { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
           { head: t('users.locked_until'), cell: (u) => moment(t, u.locked_until!) },
           {
-            head: `!${t('common.actions')}`,
-            end: true,
             cell: (u) => (
               <WriteButton size="compact-sm" variant="subtle" {...unlock.button(u.id)}>
                 {t('users.unlock')}

@@ -1,6 +1,6 @@
-import { Alert, Anchor, Badge, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { Alert, Badge, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Link, useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -11,9 +11,10 @@ import { useEdit, useForm } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Page, Section, State, type Back } from '../parts/parts'
+import { Page, Section, State, To, type Back } from '../parts/parts'
 import { askToEndSecret } from '../parts/question'
 import { Delete, isLoaded, RecordPage, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { Routes } from '../parts/routes'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { Form, Submit } from '../parts/submit'
 import { localTime, secondsOf } from '../parts/time'
@@ -45,28 +46,12 @@ const lagOf = (t: Texts, { status: s }: Webhook) =>
     ? t('hooks.behind', { lag: span(t, Math.max(s.lag, 1) * 1000), n: count(t, s.pending) + (s.more_pending ? '+' : '') })
     : t('hooks.up_to_date')
 
-const Webhooks = () => (
-  <Routes>
-    <Route path="/webhooks/new">
-      <New />
-    </Route>
-    <Route path="/webhooks/receivers/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route>
-      <All />
-    </Route>
-  </Routes>
-)
+const Webhooks = () => <Routes of={{ '/webhooks/new': New, '/webhooks/receivers/:id': One }} list={All} />
 export default Webhooks
 
 const Health = ({ of }: { of: Webhook }) => {
   const t = useText()
-  return of.status.failing_since ? (
-    <Badge variant="light" color="red" autoContrast>
-      {t('hooks.failing')}
-    </Badge>
-  ) : (
-    <State on={of.enabled} />
-  )
+  return of.status.failing_since ? <Badge color="red">{t('hooks.failing')}</Badge> : <State on={of.enabled} />
 }
 
 const All = () => {
@@ -91,11 +76,7 @@ const All = () => {
         columns={[
           {
             head: t('common.name'),
-            cell: (w) => (
-              <Anchor component={Link} href={pageOf(w.name)}>
-                {w.name}
-              </Anchor>
-            ),
+            cell: (w) => <To page={pageOf(w.name)}>{w.name}</To>,
           },
           { head: t('hooks.url'), cell: (w) => w.url },
           { head: t('hooks.events'), cell: (w) => w.events?.join(', ') || t('hooks.all_events') },
@@ -202,7 +183,7 @@ const Delivery = ({ of: { name, status } }: { of: Webhook }) => {
           )}
         </Group>
         {test.data && (
-          <Alert color={test.data.delivered ? 'green' : 'red'} variant="light" role="status">
+          <Alert color={test.data.delivered ? 'green' : 'red'} role="status">
             {test.data.delivered ? t('hooks.test_passed') : t('hooks.test_failed', { error: test.data.error ?? '' })}
           </Alert>
         )}

@@ -1,4 +1,4 @@
-import { NativeSelect, Switch, Text, TextInput } from '@mantine/core'
+import { NativeSelect, Switch, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
@@ -10,7 +10,7 @@ import { Failure } from './failure'
 import { useForm } from './form'
 import { Listing } from './listing'
 import { WriteButton } from './offer'
-import { Section } from './parts'
+import { Section, Small } from './parts'
 import { SessionContext } from './session'
 import { Form, Submit } from './submit'
 
@@ -56,19 +56,13 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
             cell: (x) => (
               <>
                 {x.name || x.id}
-                {x.backup_only && (
-                  <Text size="xs" c="dimmed">
-                    {t('tokens.backup_only')}
-                  </Text>
-                )}
+                {x.backup_only && <Small>{t('tokens.backup_only')}</Small>}
               </>
             ),
           },
           { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
           { head: t('registration.ends'), cell: (x) => (x.expires_at ? moment(t, x.expires_at) : t('common.never')) },
           {
-            head: `!${t('common.actions')}`,
-            end: true,
             cell: (x) => (
               <Danger
                 subtle

@@ -13,7 +13,7 @@ import { useForm } from './form'
 import { Rows } from './listing'
 import { WriteButton } from './offer'
 import { useOperations, type Operation } from './openapi'
-import { Empty, Section, State } from './parts'
+import { Empty, Section, Small, State } from './parts'
 import { ListPicker } from './picker'
 import { Receipt } from './receipt'
 import { refs } from './record'
@@ -102,17 +102,11 @@ export const APIKeys = ({ id }: { id: string }) => {
                 cell: (k) => (
                   <>
                     <State on={k.state === 'active'} yes={t('api_keys.active')} no={t(`api_keys.${k.state}`)} />
-                    {k.suspended_by && (
-                      <Text size="xs" c="dimmed">
-                        {t(`api_keys.suspended_by.${k.suspended_by}`)}
-                      </Text>
-                    )}
+                    {k.suspended_by && <Small>{t(`api_keys.suspended_by.${k.suspended_by}`)}</Small>}
                   </>
                 ),
               },
               {
-                head: `!${t('common.actions')}`,
-                end: true,
                 cell: (k) => (
                   <Group gap={4} display="inline-flex" justify="flex-end">
                     <Danger

@@ -5,7 +5,7 @@ import type { components } from '../api/schema'
 import { count, useText, type Text as Texts } from '../text/text'
 import { Failure } from './failure'
 import { Rows, type Column } from './listing'
-import { Empty, Loading, Section } from './parts'
+import { Empty, Hint, Loading, Section } from './parts'
 
 export type Schemas = components['schemas']
 type Figures = Schemas['UsageFigures']
@@ -68,9 +68,7 @@ const Bars = ({ of: { by, intervals, total }, kinds }: { of: Series; kinds: Kind
           </Text>
         ))}
         {kinds.includes('model_tokens') && total.estimated_tokens > 0 && (
-          <Text size="sm" c="dimmed">
-            {t('calls.estimated', { n: count(t, total.estimated_tokens) })}
-          </Text>
+          <Hint>{t('calls.estimated', { n: count(t, total.estimated_tokens) })}</Hint>
         )}
       </Group>
     </figure>

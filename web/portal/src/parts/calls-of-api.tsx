@@ -9,7 +9,7 @@ import { figureColumns, hasAny, nameInterval, useUsage, type Schemas } from './c
 import { Failure } from './failure'
 import { Rows } from './listing'
 import { idOf } from './mapping'
-import { Section } from './parts'
+import { Section, Small } from './parts'
 import { managerName } from './references'
 
 /** Statement downloads one month of an API as CSV. It begins with the last month that is over, if that has calls, or else the latest that has. */
@@ -44,7 +44,7 @@ const Statement = ({ api, createdAt }: { api: string; createdAt?: number }) => {
         </Button>
       </Group>
       {unreported > 0 && (
-        <Alert color="yellow" variant="light" role="alert" mt="sm">
+        <Alert color="yellow" role="alert" mt="sm">
           {t('calls.unreported', { n: count(t, unreported) })}
         </Alert>
       )}
@@ -98,9 +98,7 @@ export const APIUsage = ({ name, createdAt }: { name: string; createdAt?: number
   const subscriber = (s: Schemas['SubscriberUsage']) => (
     <>
       {s.application_name ?? s.client_id ?? s.application}
-      <Text size="xs" c="dimmed">
-        {s.application ?? (s.client_id && `${t('subs.client')} · ${managerName(t, s.key_manager ?? '')}`)}
-      </Text>
+      <Small>{s.application ?? (s.client_id && `${t('subs.client')} · ${managerName(t, s.key_manager ?? '')}`)}</Small>
     </>
   )
   return (

@@ -6,7 +6,7 @@ import { count, moment, useText } from '../text/text'
 import { useUsage, type Query, type Schemas } from './calls-chart'
 import { Failure } from './failure'
 import { Rows } from './listing'
-import { Empty, Figure, Loading, Section } from './parts'
+import { Empty, Figure, Hint, Loading, Section, Small } from './parts'
 import { describeLimits } from './plans'
 import { titleOf, useSubscriptions } from './subscriptions'
 
@@ -52,16 +52,8 @@ const CallerUsage = ({ of, ask }: { of: string[]; ask: (query: Query, signal: Ab
           ))}
         </SimpleGrid>
       )}
-      {data?.limits[0]?.count_of === 'owner' && (
-        <Text size="sm" c="dimmed">
-          {t('calls.count_of_owner')}
-        </Text>
-      )}
-      {data?.plan?.per_user && data.limits.length > 0 && (
-        <Text size="sm" c="dimmed">
-          {t('calls.count_without_user')}
-        </Text>
-      )}
+      {data?.limits[0]?.count_of === 'owner' && <Hint>{t('calls.count_of_owner')}</Hint>}
+      {data?.plan?.per_user && data.limits.length > 0 && <Hint>{t('calls.count_without_user')}</Hint>}
       {chart}
       {data && data.refusals.length > 0 && (
         <Section title={t('calls.refusals')}>
@@ -76,9 +68,7 @@ const CallerUsage = ({ of, ask }: { of: string[]; ask: (query: Query, signal: Ab
                 cell: (r) => (
                   <>
                     {r.reason}
-                    <Text size="xs" c="dimmed">
-                      {r.message}
-                    </Text>
+                    <Small>{r.message}</Small>
                   </>
                 ),
               },

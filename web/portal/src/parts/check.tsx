@@ -3,7 +3,7 @@ import type { ReactNode } from 'react'
 import { useText } from '../text/text'
 import { useAct } from './act'
 import { Failure } from './failure'
-import { Section } from './parts'
+import { Hint, Section } from './parts'
 import { useResultOf } from './result'
 
 type Step = { step: string; ok: boolean; detail?: string; fix?: string }
@@ -25,11 +25,7 @@ export const Steps = ({ of }: { of: Step[] }) => {
             <Text span size="sm">
               {s.detail}
             </Text>
-            {s.fix && (
-              <Text size="sm" c="dimmed">
-                {s.fix}
-              </Text>
-            )}
+            {s.fix && <Hint>{s.fix}</Hint>}
           </List.Item>
         ))}
       </List>

@@ -7,7 +7,7 @@ import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { Failure } from './failure'
 import { partsOf } from './jwt'
-import { Copyable } from './parts'
+import { Copyable, Hint } from './parts'
 
 type Rules = Omit<components['schemas']['ClaimsPreviewRequest'], 'claims'>
 
@@ -51,9 +51,7 @@ export const ClaimsTrial = ({ rules }: { rules: Rules }) => {
               ] as const
             ).map(([label, value]) => (
               <div key={label}>
-                <Text size="sm" c="dimmed">
-                  {t(label)}
-                </Text>
+                <Hint>{t(label)}</Hint>
                 <Text size="sm" fw={600} style={{ overflowWrap: 'anywhere' }}>
                   {value || '–'}
                 </Text>

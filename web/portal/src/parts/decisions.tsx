@@ -7,7 +7,7 @@ import { Failure } from './failure'
 import { fewRows, Listing, Rows, type Asked, type Column } from './listing'
 import { builtIn } from './mapping'
 import { WriteButton } from './offer'
-import { Section } from './parts'
+import { Section, Small } from './parts'
 import { Receipt } from './receipt'
 import { Ref } from './record'
 import { managerName } from './references'
@@ -63,11 +63,7 @@ export const Decisions = ({ api }: { api?: string }) => {
         </span>
       ),
     },
-    {
-      head: `!${t('common.actions')}`,
-      end: true,
-      cell: (s) => (isWaiting(s) ? <Review of={s} report={setReceipt} /> : <SubscriptionActions of={s} report={setReceipt} />),
-    },
+    { cell: (s) => (isWaiting(s) ? <Review of={s} report={setReceipt} /> : <SubscriptionActions of={s} report={setReceipt} />) },
   ]
   return (
     <>
@@ -110,9 +106,7 @@ const Subscriber = ({ of: s }: { of: Subscription }) => {
   return (
     <>
       {admin && of ? <Ref of={of} value={s.application ?? s.client_id!} name={shorten(nameOf(s))} /> : shorten(nameOf(s))}
-      <Text size="xs" c="dimmed">
-        {details.filter(Boolean).join(' · ')}
-      </Text>
+      <Small>{details.filter(Boolean).join(' · ')}</Small>
     </>
   )
 }

@@ -23,7 +23,7 @@ export const DeprecatedBadge = ({ of }: { of: Retiring }) => {
   if (!of.deprecated) return null
   const label = hasEnded(of) ? 'sunset.retired' : of.sunset_at ? 'sunset.ends' : 'sunset.deprecated'
   return (
-    <Badge variant="light" color={hasEnded(of) ? 'gray' : 'orange'} autoContrast ml="xs">
+    <Badge color={hasEnded(of) ? 'gray' : 'orange'} ml="xs">
       {t(label, { time: moment(t, of.sunset_at) })}
     </Badge>
   )
@@ -35,7 +35,7 @@ export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string 
   if (!of.deprecated) return null
   const text = hasEnded(of) ? 'sunset.notice_retired' : of.sunset_at ? 'sunset.notice_ends' : 'sunset.notice'
   return (
-    <Alert color="orange" variant="light" role="status">
+    <Alert color="orange" role="status">
       {t(text, { time: moment(t, of.sunset_at) })}
       {of.successor && (
         <>
@@ -91,7 +91,7 @@ const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onC
           {...form.text('sunset_at')}
         />
         {sunset && hasEnded({ sunset_at: sunset }) && (
-          <Alert color="red" variant="light" role="alert">
+          <Alert color="red" role="alert">
             {t('sunset.has_passed')}
           </Alert>
         )}

@@ -5,7 +5,7 @@ import { send } from '../api/client'
 import type { components, paths } from '../api/schema'
 import { useText, type Text as Texts } from '../text/text'
 import { builtIn } from './mapping'
-import { Copyable, Section } from './parts'
+import { Copyable, Hint, Section } from './parts'
 import { examplesFor, quote, type Client, type Server } from './snippets'
 
 /** useOwnServer returns this tenant's addresses as clients must use them. They can differ from the portal's address. */
@@ -85,9 +85,7 @@ export const Examples = ({ server, client }: { server: Server; client: Client })
   if (!example)
     return (
       <Section title={t('clients.snippets')}>
-        <Text size="sm" c="dimmed">
-          {t('examples.none')}
-        </Text>
+        <Hint>{t('examples.none')}</Hint>
       </Section>
     )
   const snippet = example.snippets.find((s) => s.tool === tool) ?? example.snippets[0]

@@ -1,13 +1,12 @@
-import { Anchor, Button, Text } from '@mantine/core'
+import { Button, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
-import { Link } from 'wouter'
 import { call } from '../api/client'
 import { moment, span, useText } from '../text/text'
 import { Failure } from './failure'
 import { Rows } from './listing'
 import { idOf } from './mapping'
-import { Section } from './parts'
+import { Hint, Section, Small, To } from './parts'
 import { kinds } from './references'
 import { SessionContext } from './session'
 import { Warnings } from './warnings'
@@ -41,16 +40,8 @@ const Name = ({ of }: { of: Item }) => {
   const page = !foreign && pageOf(of)
   return (
     <>
-      {page ? (
-        <Anchor component={Link} href={page}>
-          {name}
-        </Anchor>
-      ) : (
-        name
-      )}
-      <Text size="xs" c="dimmed">
-        {[foreign, detail].filter(Boolean).join(' · ')}
-      </Text>
+      {page ? <To page={page}>{name}</To> : name}
+      <Small>{[foreign, detail].filter(Boolean).join(' · ')}</Small>
     </>
   )
 }
@@ -79,11 +70,7 @@ export const Expiring = ({ cluster }: { cluster: boolean }) => {
   return (
     <Section title={t('expiring.title')} intro={data.next_cursor ? t('expiring.more') : undefined}>
       <Warnings of={data?.missing_nodes?.map((node) => t('expiring.missing', { node }))} />
-      {!due.length && !data.next_cursor && (
-        <Text size="sm" c="dimmed">
-          {t('expiring.none')}
-        </Text>
-      )}
+      {!due.length && !data.next_cursor && <Hint>{t('expiring.none')}</Hint>}
       {due.length > 0 && (
         <Rows
           rows={due.slice(0, shown)}
@@ -102,9 +89,7 @@ export const Expiring = ({ cluster }: { cluster: boolean }) => {
                   ) : (
                     t('expiring.in', { time: span(t, e.expires_at * 1000 - Date.now()) })
                   )}
-                  <Text size="xs" c="dimmed">
-                    {moment(t, e.expires_at)}
-                  </Text>
+                  <Small>{moment(t, e.expires_at)}</Small>
                 </>
               ),
             },

@@ -25,7 +25,7 @@ export const Failure = ({ error }: { error: unknown }) => {
   const t = useText()
   if (!error) return null
   return (
-    <Alert color="red" variant="light" role="alert">
+    <Alert color="red" role="alert">
       {error instanceof Problem && error.code === 'insufficient_user_authentication' ? <OldLogin key={error.requestId} /> : explain(error)}
       {error instanceof Problem && error.requestId && error.status >= 500 && (
         <Text size="xs" mt={4}>

@@ -10,7 +10,7 @@ export const KnownSecrets = ({ of, page }: { of: components['schemas']['KnownSec
     (l) => `${l.group ? t('known.group', { name: l.group }) : (l.username ?? t('known.deleted'))} (${moment(t, l.left_at)})`,
   )
   return (
-    <Alert color="yellow" variant="light" role="status" title={t('known.title')}>
+    <Alert color="yellow" role="status" title={t('known.title')}>
       <Text size="sm">
         {t('known.left', { names: names.join(', ') })} {t('known.help')}
       </Text>

@@ -10,7 +10,8 @@ import { Empty, Loading } from './parts'
 import { RowWarnings } from './warnings'
 
 type Items<T> = { items: T[]; next_cursor?: string }
-export type Column<T> = { head: string; cell: (row: T) => ReactNode; end?: boolean }
+/** A Column without a head holds the row's buttons. A head that begins with ! is only for screen readers. */
+export type Column<T> = { head?: string; cell: (row: T) => ReactNode; end?: boolean }
 
 export type Asked = { cursor?: string; search?: string }
 
@@ -101,9 +102,10 @@ export const Listing = <T,>({
 }
 
 /** Rows renders a table that scrolls horizontally in a narrow window. */
-export const Rows = <T,>({ columns, rows, rowKey }: { columns: Column<T>[]; rows: T[]; rowKey: (row: T) => string }) => {
+export const Rows = <T,>({ columns: given, rows, rowKey }: { columns: Column<T>[]; rows: T[]; rowKey: (row: T) => string }) => {
   const t = useText()
-  const headOf = (c: Column<T>) => (c.head.startsWith('!') ? <VisuallyHidden>{c.head.slice(1)}</VisuallyHidden> : c.head)
+  const columns = given.map((c) => ({ head: `!${t('common.actions')}`, end: c.head === undefined, ...c }))
+  const headOf = (c: { head: string }) => (c.head.startsWith('!') ? <VisuallyHidden>{c.head.slice(1)}</VisuallyHidden> : c.head)
   return (
     // explicit ARIA roles, because the phone layout removes the table's implicit roles
     <Table.ScrollContainer minWidth={480} type="native" tabIndex={0} role="group" aria-label={t('common.table')} className="rows">

@@ -86,7 +86,7 @@ export const MissingNames = ({ of, names, replace, onlyTypos, api }: Props) => {
   return (
     <div aria-live="polite" ref={note}>
       {missing.length > 0 && (
-        <Alert color="yellow" variant="light" role="note" mt="xs" p="sm">
+        <Alert color="yellow" role="note" mt="xs" p="sm">
           <Stack gap="xs">
             {missing.map(({ name, similar }) => (
               <Group key={name} gap="xs">

@@ -1,5 +1,5 @@
 import { ActionIcon, Anchor, Badge, Box, Button, Code, CopyButton, Group, Paper, Skeleton, Stack, Text, Title } from '@mantine/core'
-import { useEffect, type ReactNode } from 'react'
+import { useEffect, type PropsWithChildren, type ReactNode } from 'react'
 import { Link } from 'wouter'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
@@ -49,20 +49,21 @@ export const Page = ({ title, intro, back, state, actions, children }: PageProps
   )
 }
 
+/** Hint is a quiet sentence beside the content, and Small a quiet line below a value. */
+export const Hint = (props: PropsWithChildren) => <Text size="sm" c="dimmed" {...props} />
+export const Small = (props: PropsWithChildren) => <Text size="xs" c="dimmed" {...props} />
+
+/** To links to a page of the portal. */
+export const To = ({ page, ...props }: PropsWithChildren<{ page: string }>) => <Anchor component={Link} href={page} {...props} />
+
 /** Figure shows one important value. `tone` colours it. */
 export const Figure = ({ name, value, note, tone }: { name: string; value: string; note?: string; tone?: string }) => (
   <Paper withBorder p="md">
-    <Text size="sm" c="dimmed">
-      {name}
-    </Text>
+    <Hint>{name}</Hint>
     <Text fz={{ base: 20, md: 24 }} fw={600} c={tone && `var(--${tone})`}>
       {value}
     </Text>
-    {note && (
-      <Text size="xs" c="dimmed">
-        {note}
-      </Text>
-    )}
+    {note && <Small>{note}</Small>}
   </Paper>
 )
 
@@ -85,11 +86,7 @@ export const Section = ({
           <Title order={2} size="h5">
             {title}
           </Title>
-          {intro && (
-            <Text size="sm" c="dimmed">
-              {intro}
-            </Text>
-          )}
+          {intro && <Hint>{intro}</Hint>}
         </Box>
         {actions}
       </Group>
@@ -100,9 +97,7 @@ export const Section = ({
 
 export const Empty = ({ children }: { children: ReactNode }) => (
   <Paper withBorder className="empty">
-    <Text size="sm" c="dimmed">
-      {children}
-    </Text>
+    <Hint>{children}</Hint>
   </Paper>
 )
 
@@ -120,11 +115,7 @@ export const Loading = () => {
 /** State shows an on or off status with both text and colour. */
 export const State = ({ on, yes, no }: { on: boolean; yes?: string; no?: string }) => {
   const t = useText()
-  return (
-    <Badge variant="light" color={on ? 'green' : 'gray'} autoContrast>
-      {on ? (yes ?? t('common.enabled')) : (no ?? t('common.disabled'))}
-    </Badge>
-  )
+  return <Badge color={on ? 'green' : 'gray'}>{on ? (yes ?? t('common.enabled')) : (no ?? t('common.disabled'))}</Badge>
 }
 
 /** Copyable shows a value with a copy button. */

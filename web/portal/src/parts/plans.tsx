@@ -1,4 +1,4 @@
-import { Anchor, Badge, Checkbox, NativeSelect, Stack, Text } from '@mantine/core'
+import { Anchor, Badge, Checkbox, NativeSelect, Stack } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { call, collect } from '../api/client'
@@ -7,7 +7,7 @@ import { count, useText, type Text as Texts } from '../text/text'
 import { Failure } from './failure'
 import type { useForm } from './form'
 import { Rows } from './listing'
-import { Section } from './parts'
+import { Hint, Section } from './parts'
 import { useRights } from './session'
 
 type Schemas = components['schemas']
@@ -49,11 +49,7 @@ export const OfferedPlans = ({ plans, usual }: { plans: Limits[]; usual?: string
             cell: (p) => (
               <>
                 {p.name}
-                {p.name === usual && (
-                  <Badge variant="light" ml="xs">
-                    {t('plans.is_default')}
-                  </Badge>
-                )}
+                {p.name === usual && <Badge ml="xs">{t('plans.is_default')}</Badge>}
               </>
             ),
           },
@@ -80,14 +76,14 @@ export const PlanFields = ({ form }: { form: Pick<ReturnType<typeof useForm<Requ
       <Stack>
         <Failure error={all.error} />
         {all.data?.length === 0 && (
-          <Text size="sm" c="dimmed">
+          <Hint>
             {t('plans.none_yet')}{' '}
             {admin && (
               <Anchor component={Link} href="/plans/new" underline="always" inherit>
                 {t('plans.new')}
               </Anchor>
             )}
-          </Text>
+          </Hint>
         )}
         {Boolean(all.data?.length) && (
           <Checkbox.Group label={t('plans.offered')} value={v.plans} onChange={offer} error={form.pick('plans').error}>

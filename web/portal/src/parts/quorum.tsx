@@ -23,7 +23,7 @@ export const QuorumWarning = ({ status, link }: { status?: components['schemas']
   )
   if (!status.leader_id)
     return (
-      <Alert color="red" variant="light" role="alert">
+      <Alert color="red" role="alert">
         {t('cluster.quorum_lost')}
         {more}
       </Alert>
@@ -31,7 +31,7 @@ export const QuorumWarning = ({ status, link }: { status?: components['schemas']
   const { voters = 0, spare_voters: spare = 1, missing_voters: missing = [] } = status
   if (voters < 2 || spare > 0) return null
   return (
-    <Alert color="yellow" variant="light" role="alert" title={t('quorum.title')}>
+    <Alert color="yellow" role="alert" title={t('quorum.title')}>
       {missing.length ? t('quorum.missing', { answering: voters - missing.length, voters, missing: missing.join(', ') }) : t('quorum.two')}
       {more}
     </Alert>
@@ -45,7 +45,7 @@ export const RegionNotes = ({ status }: { status: components['schemas']['Status'
   if (!critical) return null
   const regions = new Intl.ListFormat(t.language, { type: 'disjunction' }).format(critical)
   return (
-    <Alert color={critical.length ? 'yellow' : 'green'} variant="light" role="note">
+    <Alert color={critical.length ? 'yellow' : 'green'} role="note">
       {critical.length ? t('quorum.critical', { regions }) : t('quorum.spread')}{' '}
       {preferred && t('quorum.preferred', { regions: preferred.join(', ') })}
     </Alert>

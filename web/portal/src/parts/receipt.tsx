@@ -2,7 +2,7 @@ import { Alert, Stack, Text } from '@mantine/core'
 import type { components } from '../api/schema'
 import { duration, span, useText } from '../text/text'
 import { Rows } from './listing'
-import { Section, State } from './parts'
+import { Section, Small, State } from './parts'
 import { Warnings } from './warnings'
 
 type Revocation = components['schemas']['Revocation']
@@ -90,7 +90,7 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
   return (
     <Section title={title ?? t('revoke.done', { seq: of.seq })}>
       <Stack ref={reveal}>
-        <Alert role="status" color={colour} variant="light">
+        <Alert role="status" color={colour}>
           {text}
         </Alert>
         <Warnings of={lingering} />
@@ -117,11 +117,7 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
                 cell: (g) => (
                   <>
                     {g.name || g.gateway}
-                    {(!g.ok || hasTwin(g)) && (
-                      <Text size="xs" c="dimmed">
-                        {g.instance}
-                      </Text>
-                    )}
+                    {(!g.ok || hasTwin(g)) && <Small>{g.instance}</Small>}
                   </>
                 ),
               },

@@ -11,7 +11,7 @@ import { Failure } from './failure'
 import { useForm } from './form'
 import { idOf } from './mapping'
 import { WriteButton } from './offer'
-import { Loading } from './parts'
+import { Loading, Small } from './parts'
 import { PlanSelect } from './plans'
 import { Facts } from './record'
 import { ScopeFields, scopesBody, scopesOfAPI, takesAway } from './scope-choice'
@@ -106,9 +106,7 @@ const ReviewDialog = (props: Props) => {
             t('subs.subscriber'),
             <>
               {nameOf(s)}
-              <Text size="xs" c="dimmed">
-                {s.application}
-              </Text>
+              <Small>{s.application}</Small>
             </>,
           ],
           [t('subs.requester'), s.requester && <Requester of={s} />],

@@ -115,7 +115,7 @@ const Conflicts = ({ of }: { of: Conflict }) => {
     return describe(Array.isArray(value) && Array.isArray(other) ? without(value, other) : value) || '–'
   }
   return (
-    <Alert color="yellow" variant="light" role="alert" className="conflicts">
+    <Alert color="yellow" role="alert" className="conflicts">
       {t('common.merged')}
       <ul tabIndex={0}>
         {of.changes.map(({ name, before, after }) => (

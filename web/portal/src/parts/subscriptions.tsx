@@ -1,4 +1,4 @@
-import { Anchor, Badge, Button, Group, Text } from '@mantine/core'
+import { Badge, Button, Group, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link } from 'wouter'
@@ -13,7 +13,7 @@ import { Danger } from './dialog'
 import { Failure } from './failure'
 import { Rows, type Column } from './listing'
 import { WriteButton } from './offer'
-import { Empty, Section } from './parts'
+import { Empty, Section, Small, To } from './parts'
 import { Receipt } from './receipt'
 
 export type Subscription = components['schemas']['Subscription']
@@ -48,11 +48,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
       cell: (s) => (
         <>
           {s.key_type ? t(s.key_type === 'SANDBOX' ? 'subs.keys.SANDBOX' : 'subs.production') : '–'}
-          {s.production_requested && (
-            <Text size="xs" c="dimmed">
-              {t('subs.production_requested')}
-            </Text>
-          )}
+          {s.production_requested && <Small>{t('subs.production_requested')}</Small>}
         </>
       ),
     },
@@ -66,11 +62,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
               {t(`subs.missing.${reason}`, { names: listOf(s.missing_scopes!.filter((m) => m.reason === reason).map((m) => m.scope)) })}
             </Text>
           ))}
-          {s.requested_scopes && (
-            <Text size="xs" c="dimmed">
-              {t('subs.scopes_requested', { names: s.requested_scopes.join(', ') })}
-            </Text>
-          )}
+          {s.requested_scopes && <Small>{t('subs.scopes_requested', { names: s.requested_scopes.join(', ') })}</Small>}
         </>
       ),
     },
@@ -79,30 +71,22 @@ export const useStateColumns = (): Column<Subscription>[] => {
       cell: (s) => (
         <>
           {s.api_disabled && s.state === 'active' ? (
-            <Badge variant="light" color="gray" autoContrast>
-              {t('subs.api_disabled')}
-            </Badge>
+            <Badge color="gray">{t('subs.api_disabled')}</Badge>
           ) : (
-            <Badge variant="light" color={stateColours[s.state]} autoContrast>
-              {t(`subs.state.${s.state}`)}
-            </Badge>
+            <Badge color={stateColours[s.state]}>{t(`subs.state.${s.state}`)}</Badge>
           )}
           <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
           {s.effective_plan && s.state !== 'blocked' && (
-            <Text size="xs" c="dimmed">
+            <Small>
               {t('plans.plan')}: {s.effective_plan.name}
-            </Text>
+            </Small>
           )}
           {s.reason && (
             <Text size="xs" maw={280} style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>
               {t('subs.declined_for', { reason: s.reason })}
             </Text>
           )}
-          {s.role && (
-            <Text size="xs" c="dimmed">
-              {t('subs.by_role', { role: s.role })}
-            </Text>
-          )}
+          {s.role && <Small>{t('subs.by_role', { role: s.role })}</Small>}
         </>
       ),
     },
@@ -199,17 +183,10 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
             columns={[
               {
                 head: t('api_keys.api'),
-                cell: (s) =>
-                  s.api_disabled ? (
-                    titleOf(s)
-                  ) : (
-                    <Anchor component={Link} href={entryPage(s.api)}>
-                      {titleOf(s)}
-                    </Anchor>
-                  ),
+                cell: (s) => (s.api_disabled ? titleOf(s) : <To page={entryPage(s.api)}>{titleOf(s)}</To>),
               },
               ...states,
-              { head: `!${t('common.actions')}`, end: true, cell: actions },
+              { cell: actions },
             ]}
           />
         )}

@@ -1,6 +1,7 @@
 import { Group, Text } from '@mantine/core'
 import type { components } from '../api/schema'
 import { count, useText } from '../text/text'
+import { Hint } from './parts'
 
 type Traffic = components['schemas']['Traffic']
 
@@ -21,12 +22,7 @@ const mergeIntervals = ({ intervals: all }: Traffic) => {
 /** TrafficChart draws the tokens and refusals of the last 24 hours. */
 export const TrafficChart = ({ of }: { of: Traffic }) => {
   const t = useText()
-  if (!of.tokens && !of.refused)
-    return (
-      <Text size="sm" c="dimmed">
-        {t('traffic.none')}
-      </Text>
-    )
+  if (!of.tokens && !of.refused) return <Hint>{t('traffic.none')}</Hint>
   const bars = mergeIntervals(of)
   const highest = Math.max(...bars.map((bar) => bar.tokens + bar.refused))
   const time = (seconds: number) => new Date(seconds * 1000).toLocaleTimeString(t.language, { timeStyle: 'short' })

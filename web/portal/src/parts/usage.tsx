@@ -5,7 +5,7 @@ import { call } from '../api/client'
 import { count, moment, useText } from '../text/text'
 import { Failure } from './failure'
 import { Rows } from './listing'
-import { Empty, Section } from './parts'
+import { Empty, Section, Small } from './parts'
 import { Ref } from './record'
 import { kinds } from './references'
 import { TrafficChart } from './traffic'
@@ -13,11 +13,7 @@ import { TrafficChart } from './traffic'
 const readUsage = (id: string, signal: AbortSignal) => call('get', '/admin/v1/clients/{id}/usage', { path: { id }, signal })
 type Refused = Awaited<ReturnType<typeof readUsage>>['refusals'][number]
 
-const Small = ({ of }: { of: (string | undefined)[] }) => (
-  <Text size="xs" c="dimmed">
-    {of.filter(Boolean).join(' · ')}
-  </Text>
-)
+const Details = ({ of }: { of: (string | undefined)[] }) => <Small>{of.filter(Boolean).join(' · ')}</Small>
 
 /** Client shows an ID that a caller has sent, with a link if the tenant has such a client. */
 const Client = ({ id }: { id: string }) => {
@@ -31,7 +27,7 @@ const Client = ({ id }: { id: string }) => {
   return known ? (
     <>
       <Ref of="clients" value={id} name={known.name} />
-      <Small of={[known.detail]} />
+      <Details of={[known.detail]} />
     </>
   ) : (
     id
@@ -63,7 +59,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
               cell: (r) => (
                 <div style={{ minWidth: '11rem' }}>
                   {new Date(r.at_ms).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })}
-                  <Small of={[r.request_id]} />
+                  <Details of={[r.request_id]} />
                 </div>
               ),
             },
@@ -76,7 +72,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
               cell: (r) => (
                 <>
                   {r.client_id ? <Client id={r.client_id} /> : (r.caller ?? '–')}
-                  <Small of={[r.tenant, r.user, r.remote]} />
+                  <Details of={[r.tenant, r.user, r.remote]} />
                 </>
               ),
             },
@@ -85,7 +81,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
               cell: (r) => (
                 <>
                   {r.method} {r.route ?? r.path}
-                  <Small of={[r.grant_type, r.api]} />
+                  <Details of={[r.grant_type, r.api]} />
                 </>
               ),
             },
@@ -94,7 +90,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
               cell: (r) => (
                 <div lang="en">
                   {r.cause}
-                  <Small of={[r.reason ?? r.error, r.detail]} />
+                  <Details of={[r.reason ?? r.error, r.detail]} />
                 </div>
               ),
             },

@@ -26,7 +26,7 @@ export const useWaitingCount = (api?: string) => {
 }
 
 export const WaitingBadge = ({ count }: { count: string }) => (
-  <Badge size="sm" aria-hidden>
+  <Badge variant="filled" size="sm" aria-hidden>
     {count}
   </Badge>
 )
