@@ -10,6 +10,7 @@ import { assertNoListIsEmpty, createEveryRecord } from './every-record.mjs'
 import { signedIn } from './people.mjs'
 
 const role = process.env.KEYRAFT_ROLE
+const patience = 60_000 // ms; a bound for a busy machine
 const idle = /^(Copy|Copied|Close|Manage|Cancel)\b/ // buttons that send nothing
 const final = /^(Disable|Delete|Remove|Revoke|Block|Stop|End|Unsubscribe|Suspend|Purge|Decline|Withdraw)/ // they take other buttons away
 
@@ -20,11 +21,13 @@ after(quit)
 function watch({ window }, faults, place) {
   const underWay = new Set()
   window.on('request', (r) => r.url().includes('/cluster/metrics') || underWay.add(r)) // that stream never ends
+  window.on('domcontentloaded', () => underWay.clear()) // requests of the page before may never end
   for (const end of ['requestfinished', 'requestfailed']) window.on(end, (r) => underWay.delete(r))
   window.on('response', (r) => r.status() === 403 && faults.push(`${place()}: 403 for ${r.request().method()} ${r.url()}`))
 
   return async () => {
-    for (let calm = 0; calm < 2;) {
+    for (let calm = 0, deadline = Date.now() + patience; calm < 2;) {
+      assert.ok(Date.now() < deadline, `${place()} does not come to rest: ${[...underWay].map((r) => r.url())}`)
       const isLoading = await window.evaluate(async () => {
         await new Promise((drawn) => requestAnimationFrame(() => setTimeout(drawn, 10)))
         return !document.querySelector('main h1') || Boolean(document.querySelector('main [role=status][aria-label^=Loading]'))

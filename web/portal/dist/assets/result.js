@@ -1,1 +1,1 @@
-import{Kr as e,Rr as t}from"./index.js";var n=e(t(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
+import{$r as e,Gr as t}from"./index.js";var n=e(t(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
