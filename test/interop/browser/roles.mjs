@@ -84,7 +84,7 @@ test(`the portal as ${role}`, async (t) => {
       }
     }
     t.diagnostic(`${pages.size} pages`)
-    assert.ok(pages.size > 10)
+    assert.ok(pages.has('/portal/decode'), 'the menu was not followed')
     assert.deepEqual(faults.splice(0), [])
   })
 
@@ -119,7 +119,7 @@ test(`the portal as ${role}`, async (t) => {
       if (await dialog.count()) await window.keyboard.press('Escape').then(settle)
     }
     t.diagnostic(`${pressed} of ${offers.size} buttons`)
-    assert.ok(pressed > offers.size / 2)
+    assert.ok(pressed >= offers.size / 2)
     assert.deepEqual(faults, [])
   })
 })

@@ -22,7 +22,7 @@ import { Uses } from '../parts/uses'
 import { moment, useText } from '../text/text'
 
 const lists = ['scopes', 'roles', 'groups'] as const
-const builtInRoles = ['admin', 'api-developer', 'developer', 'partner']
+const builtInRoles = ['admin', 'api-developer', 'developer', 'keyraft-reader', 'partner']
 type Schemas = components['schemas']
 const back: Back = { to: '/access', label: 'access.title' }
 
