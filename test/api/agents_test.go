@@ -435,7 +435,8 @@ func testOwnAgents(t *testing.T, f agentFixture) {
 	expectTexts(t, b.SubmitTo(t, page, "/account/agents", "stop", own.id), "stopped since")
 	own.expectNoTokens()
 
-	f.Expect(200, "PATCH", "/admin/v1/clients/"+foreign.id, object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}})
+	signsIn := object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}}
+	f.Expect(200, "PATCH", "/admin/v1/clients/"+foreign.id, signsIn)
 	b.SubmitForm(t, b.Open(t, authorizePath("client_id", foreign.id, "scope", "read")), "decision", "allow")
 	page = b.Open(t, "/account")
 	expectTexts(t, page, "Feeds cats", "Another person")

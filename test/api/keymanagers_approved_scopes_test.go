@@ -231,7 +231,8 @@ func TestAKeysEditCountsOnlyForTheVersionThatItNames(t *testing.T) {
 	s.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
 	ann := s.signInAsDeveloper("ann", object{})
 	keys := ann.createApp("Shop") + "/keys"
-	key := keys + "/" + ann.Expect(201, "POST", keys, object{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}).Field("id")
+	made := ann.Expect(201, "POST", keys, object{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}})
+	key := keys + "/" + made.Field("id")
 	seen := ann.Expect(200, "GET", key, nil).Header.Get("ETag")
 
 	ann.Expect(200, "PUT", key, object{"scopes": []string{"read"}}, "If-Match", seen)
