@@ -129,6 +129,8 @@ type Authenticated struct {
 	View   *state.View // the view used to authenticate
 	// Workload is set if the JWT of a workload authenticated the client.
 	Workload *Workload
+	// SecretID is set if a secret authenticated the client.
+	SecretID string
 
 	tenant    string
 	assertion *verify.Token // still to be consumed; nil if there is none
@@ -194,7 +196,7 @@ func (a *Authenticator) identify(ctx context.Context, v *state.View, r *Request)
 	if a.cfg.Proven != nil && claimed.method != oauth.AuthNone { // anybody can name a public client
 		a.cfg.Proven(ctx, client, sendsSecret(claimed.method))
 	}
-	return Authenticated{Client: client, View: v, tenant: r.Tenant, assertion: claimed.assertion}, nil
+	return Authenticated{Client: client, View: v, SecretID: claimed.secretID, tenant: r.Tenant, assertion: claimed.assertion}, nil
 }
 
 // Reauthenticate checks a client's credentials again, so that just-revoked credentials cannot obtain a token.
@@ -221,6 +223,7 @@ func (a *Authenticator) Reauthenticate(ctx context.Context, v *state.View, r *Re
 	}
 	p.Client = client
 	p.View = v
+	p.SecretID = claimed.secretID
 	return nil
 }
 

@@ -41,6 +41,10 @@ func (r *Registry) PreviewRegistration(
 		p.Problems = append(p.Problems, metadataError("client_id", "a client with this id is already registered; choose another id"))
 	}
 
+	if r.endsValidSecret(v, old, draft.SecretChange.Chosen) {
+		p.Warnings = append(p.Warnings, metadataError("client_secret", "the previous secret still works and may be in use, and a new secret ends it at once"))
+	}
+
 	rules := append(effective.rulesFor(old, r.cfg.Grants),
 		func() error { return draft.checkCopy(old) },
 		func() error { return draft.SecretChange.check(old, effective.AuthMethod, r.nowUnix(v)) },
@@ -64,6 +68,15 @@ func (r *Registry) PreviewRegistration(
 		}
 	}
 	return p, nil
+}
+
+// endsValidSecret reports whether choosing a secret for c would push out a previous one that still works.
+func (r *Registry) endsValidSecret(v *state.View, c *state.Client, chosen Secret) bool {
+	if chosen == (Secret{}) || !hasValidPrevious(c, r.nowUnix(v)*1000) {
+		return false
+	}
+	isCurrent, _ := r.cfg.Keys.isStoredAs(v, chosen, c.CurrentSecret()) // checkNotRetired reports the error
+	return !isCurrent
 }
 
 // collectWarnings returns a warning for each setting that is allowed but risky.

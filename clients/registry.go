@@ -280,7 +280,7 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 		return fmt.Errorf("secret %q: %w", secret, command.NotFound)
 	case len(c.GetSecrets()) == 0:
 		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
-	case keep > 0 && currentSecret(old).GetId() == secret:
+	case keep > 0 && old.CurrentSecret().GetId() == secret:
 		return validation.Errorf("keep", "this is the newest secret; name the previous one, or leave keep out to end it now")
 	case keep > 0:
 		_, err = r.UpdateSecrets(ctx, v, tenant, id, SecretChange{Keep: &keep}, expect)
@@ -289,6 +289,24 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	c.RegistrationToken = nil // as for SecretChange.Keep
 	_, err = r.put(ctx, c, expect, "")
 	return err
+}
+
+// ErrNotRotated means that a client has no old secret to end as leaked.
+var ErrNotRotated = errors.New("there is no old secret that still works or can have tokens; if the current one has leaked, rotate it first")
+
+// EndLeakedSecrets ends a client's previous secret, and revokes the tokens of all secrets but the current one. A nonzero
+// expect must match the client record's version.
+func (r *Registry) EndLeakedSecrets(ctx context.Context, tenant, id string, expect uint64) (command.Result, error) {
+	result, err := r.cfg.Propose(ctx, &command.EndLeakedSecrets{Tenant: tenant, ClientId: id, Expect: expect})
+	switch {
+	case err != nil:
+		return result, fmt.Errorf("end the old secret of client %q: %w", id, err)
+	case result.Reject == command.NotReady:
+		return result, ErrNotRotated
+	case result.Reject == command.Conflict:
+		return result, fieldErrorf("client_secret", "the client belongs to another tenant, and only that one can end its secrets; you can revoke its tokens")
+	}
+	return result, result.Err()
 }
 
 // VerifySecret reports whether secret is an unexpired secret of the client.

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -37,6 +38,7 @@ type generator struct {
 	seed     []byte
 	derived  bool
 	imported Secret // a secret to use instead of a generated one
+	secretID string // an ID to use instead of a new one
 }
 
 // Secret is a client secret from a secret store or another server: the text, its unsalted SHA-256 in hex as WSO2
@@ -101,7 +103,7 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 	digest := secret.digest()
 	name := m.bytes("client secret id")
 	hash := seal.HashDigest(m.hash, &digest)
-	row := &state.SecretHash{Id: base64.RawURLEncoding.EncodeToString(name[:6]), KeyVersion: m.version, CreatedAt: now.UnixMilli()}
+	row := &state.SecretHash{Id: cmp.Or(m.secretID, state.NewSecretID([6]byte(name[:]))), KeyVersion: m.version, CreatedAt: now.UnixMilli()}
 	if m.imported.SlowHash != "" {
 		row.Id = secret.slowHashID()
 		row.Phc = secret.SlowHash

@@ -35,14 +35,7 @@ const (
 const maxSecretEnd = 7_258_118_400
 
 // SecretExpiry returns the end of the client's current secret in Unix seconds, or 0 if there is none.
-func SecretExpiry(c *state.Client) int64 { return currentSecret(c).GetExpiresAt() / 1000 }
-
-func currentSecret(c *state.Client) *state.SecretHash {
-	if len(c.GetSecrets()) == 0 {
-		return nil
-	}
-	return c.GetSecrets()[0]
-}
+func SecretExpiry(c *state.Client) int64 { return c.CurrentSecret().GetExpiresAt() / 1000 }
 
 var errSecretEnd = fieldErrorf("client_secret_expires_at", "a time in the future is needed, in Unix seconds or as in 2030-01-31T12:00:00Z")
 
@@ -82,13 +75,13 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 	if err := r.checkNotRetired(v, c, change.Chosen); err != nil {
 		return "", err
 	}
-	before := currentSecret(c)
+	before := c.CurrentSecret()
 	generated, err := r.rotateIfNeeded(v, m, c, change)
 	if err != nil {
 		return "", err
 	}
 
-	now, current := max(r.cfg.Now().UnixMilli(), v.Clock()), currentSecret(c)
+	now, current := max(r.cfg.Now().UnixMilli(), v.Clock()), c.CurrentSecret()
 	if change.ExpiresAt != nil && *change.ExpiresAt != SecretExpiry(c) {
 		current.ExpiresAt = *change.ExpiresAt * 1000
 	}
@@ -111,7 +104,7 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 
 // rotateIfNeeded gives c a new current secret if the change asks for one, or if c has none that its method can use.
 func (r *Registry) rotateIfNeeded(v *state.View, m generator, c *state.Client, change SecretChange) (generated string, err error) {
-	before, usable := currentSecret(c), normalizeSecrets(c)
+	before, usable := c.CurrentSecret(), normalizeSecrets(c)
 	chosen := change.Chosen != Secret{}
 	current, err := r.cfg.Keys.isStoredAs(v, change.Chosen, before)
 	wanted := (chosen || change.Generate) && !current
@@ -120,6 +113,9 @@ func (r *Registry) rotateIfNeeded(v *state.View, m generator, c *state.Client, c
 	}
 
 	m.imported = change.Chosen
+	if current { // its tokens name it by its ID
+		m.secretID = before.GetId()
+	}
 	secret, err := r.newSecret(v, m, c)
 	switch {
 	case err != nil:
@@ -139,7 +135,7 @@ var errRetired = fieldErrorf("client_secret", "this secret has been replaced, an
 
 // checkNotRetired returns errRetired if a client with the tenant and ID of c has replaced the secret.
 func (r *Registry) checkNotRetired(v *state.View, c *state.Client, secret Secret) error {
-	if isCurrent, err := r.cfg.Keys.isStoredAs(v, secret, currentSecret(c)); isCurrent || err != nil || secret == (Secret{}) {
+	if isCurrent, err := r.cfg.Keys.isStoredAs(v, secret, c.CurrentSecret()); isCurrent || err != nil || secret == (Secret{}) {
 		return err
 	}
 
@@ -184,13 +180,17 @@ func (k Keys) isRetired(v *state.View, c *state.Client, secret Secret, except st
 	return false, err
 }
 
+func hasValidPrevious(c *state.Client, now int64) bool {
+	return len(c.GetSecrets()) > 1 && !hasExpired(c.GetSecrets()[1], now)
+}
+
 // describeSecrets says which secrets of c work at now, in Unix milliseconds.
 func (r *Registered) describeSecrets(c *state.Client, now int64) {
-	if secrets := c.GetSecrets(); len(secrets) > 1 && !hasExpired(secrets[1], now) {
+	if hasValidPrevious(c, now) {
 		r.PreviousSecretValid = true
-		r.PreviousSecretExpiresAt = secrets[1].GetExpiresAt() / 1000
+		r.PreviousSecretExpiresAt = c.GetSecrets()[1].GetExpiresAt() / 1000
 	}
-	if hasExpired(currentSecret(c), now) {
+	if hasExpired(c.CurrentSecret(), now) {
 		warning := "client_secret: the secret has expired; rotate it, or change client_secret_expires_at"
 		r.Warnings = append(r.Warnings, warning)
 	}

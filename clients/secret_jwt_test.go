@@ -93,3 +93,23 @@ func TestASecretIsSealedForItsMethodOnly(t *testing.T) {
 	}
 	assert.NoError(t, k.authenticate(clients.Request{ID: "a", Secret: rotated.Secret()}))
 }
+
+// Tokens name their secret by this ID, so a leak would miss those from before the change of the method.
+func TestASecretKeepsItsIDWhenItIsSealed(t *testing.T) {
+	k := newRegistryEnv(t)
+	secret := k.create(t, clients.Registration{ClientID: "a"}).Secret()
+	identify := func(r clients.Request) string {
+		r.Tenant = "default"
+		proof, err := k.auth.Authenticate(t.Context(), k.view(), &r)
+		require.NoError(t, err)
+		return proof.SecretID
+	}
+	before := identify(clients.Request{ID: "a", Secret: secret})
+	require.NotEmpty(t, before)
+
+	sealed := &clients.Registration{AuthMethod: "client_secret_jwt", SecretChange: clients.SecretChange{Chosen: clients.Secret{Text: secret}}}
+	_, err := k.registry.Update(t.Context(), k.view(), "default", "a", sealed, 0)
+	require.NoError(t, err)
+	text := k.macAssertion(t, jose.HS256, "a", secret, "1")
+	assert.Equal(t, before, identify(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT}))
+}

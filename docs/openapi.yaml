@@ -118,6 +118,7 @@ paths:
   /devportal/v1/applications/{id}/keys/{key}/prepare: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1keys~1{key}~1prepare'}
   /devportal/v1/applications/{id}/keys/{key}/clean-up: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1keys~1{key}~1clean-up'}
   /devportal/v1/applications/{id}/keys/{key}/token: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1keys~1{key}~1token'}
+  /devportal/v1/applications/{id}/keys/{key}/end-leaked-secret: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1keys~1{key}~1end-leaked-secret'}
   /devportal/v1/applications/{id}/keys/{key}/secrets: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1keys~1{key}~1secrets'}
   /devportal/v1/applications/{id}/keys/{key}/secrets/{secret}: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1keys~1{key}~1secrets~1{secret}'}
   /devportal/v1/applications/{id}/apis: {$ref: 'openapi/applications.yaml#/paths/~1devportal~1v1~1applications~1{id}~1apis'}
@@ -155,6 +156,7 @@ paths:
   /admin/v1/clients/{id}/preview: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1preview'}
   /admin/v1/refusals: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1refusals'}
   /admin/v1/clients/{id}/usage: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1usage'}
+  /admin/v1/clients/{id}/end-leaked-secret: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1end-leaked-secret'}
   /admin/v1/clients/{id}/secret: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1secret'}
   /admin/v1/initial-access-tokens: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1initial-access-tokens'}
   /admin/v1/initial-access-tokens/{id}: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1initial-access-tokens~1{id}'}

@@ -76,8 +76,11 @@ func (d commandGen) command() command.Command {
 	case 7, 8:
 		return &command.PutClient{Expect: d.generation(), Client: &state.Client{Tenant: tenant, Id: id,
 			Disabled: d.flag("disabled"), RedirectUris: []string{d.pick("redirect", "https://a/", "a.b:/", "a.b:/2")},
-			Secrets: make([]*state.SecretHash, rapid.IntRange(0, 1).Draw(d.T, "secrets"))}}
+			Secrets: make([]*state.SecretHash, rapid.IntRange(0, 2).Draw(d.T, "secrets"))}}
 	case 9:
+		if d.flag("leaked") {
+			return &command.EndLeakedSecrets{Tenant: tenant, ClientId: id, Expect: d.generation()}
+		}
 		return &command.DeleteClient{Tenant: tenant, Id: id, Expect: d.generation()}
 	case 10:
 		return &command.IssueOpaque{Hash: digest(d.pick("token", "1", "2", "3")), ClientGeneration: d.generation(), TenantGeneration: 1,

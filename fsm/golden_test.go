@@ -59,6 +59,11 @@ func goldenCases() []goldenCase {
 		{name: "put_mapped_client", after: "bootstrap", make: &command.PutClient{Client: linkedClient("app")}},
 		{name: "disable_client", after: "bootstrap put_client", make: &command.PutClient{Client: disabled, Expect: 2}},
 		{name: "delete_client", after: "bootstrap put_client", make: &command.DeleteClient{Tenant: "default", Id: "app", Expect: 2}},
+		{name: "put_rotated_client", after: "bootstrap", make: &command.PutClient{Client: &state.Client{
+			Tenant: "default", Id: "job", Secrets: []*state.SecretHash{{Id: "new", CreatedAt: 5000}, {Id: "old"}},
+		}}},
+		{name: "end_leaked_secrets", after: "bootstrap put_rotated_client",
+			make: &command.EndLeakedSecrets{Tenant: "default", ClientId: "job", Expect: 2}},
 		{name: "undelete", after: "bootstrap put_client delete_client",
 			make: &command.Undelete{Tenant: "default", RecordKind: state.BinClient, Id: "app", Expect: 3}},
 		{name: "purge", after: "bootstrap put_client delete_client",

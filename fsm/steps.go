@@ -112,6 +112,8 @@ func (s step) run(c command.Command) command.Result {
 		return s.putTenant(c)
 	case *command.PutClient:
 		return s.putClient(c)
+	case *command.EndLeakedSecrets:
+		return s.endLeakedSecrets(c)
 	case *command.DeleteClient:
 		return s.deleteClient(c)
 	case *command.PutAgent:

@@ -54,6 +54,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	}
 	for _, parent := range d.parents {
 		next.InheritTargets(parent)
+		inheritUnnamedSecret(in.View, &next, parent)
 	}
 	next.DerivedFrom = slices.DeleteFunc(next.DerivedFrom, identity.NamesFactor) // an actor's factors prove nothing for the subject
 	for _, client := range d.outsideClients {

@@ -75,7 +75,7 @@ func New(cfg Config) (*Pipeline, error) {
 	}
 	p.clientMarkers.Max = maxCachedMarkers
 	p.clientMarkers.Weigh = func(key clientScope, entries []string) int {
-		return len(key.client) + len(key.scope) + markerSize*(len(entries)+2)
+		return len(key.client) + len(key.scope) + len(key.secret) + markerSize*(len(entries)+2)
 	}
 	p.unconfirmed.added = make(chan struct{}, 1)
 	p.pool = &sync.Pool{New: func() any { return new(tokenRequest) }}
@@ -265,6 +265,7 @@ func (p *Pipeline) authorize(
 	if err := recordOrigin(&x.in, &x.out); err != nil {
 		return err
 	}
+	p.recordSecret(x)
 	if x.out.IssuedTokenType == oauth.TypeIDJAG {
 		return p.applyAgentRules(v, client, &x.out)
 	}

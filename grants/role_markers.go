@@ -29,7 +29,7 @@ const (
 
 var errTooManyAPIs = oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
 
-type clientScope struct{ client, scope string }
+type clientScope struct{ client, scope, secret string } // secret is an ID, or ""
 
 // markRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, or a subscription, so that
 // it ends with them (ADR 24). The audience must be final, and decides which of the scopes stay.
@@ -47,8 +47,8 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 		entries = x.markUser(d.user, d.Subject, named)
 	case in.assertedUser != nil:
 		entries = x.markUser(in.assertedUser, state.Workloads, named)
-	case d.Scope != "":
-		entries = p.markClient(in.Client.GetId(), d.Scope)
+	default:
+		entries = p.markOwnToken(x, d.Scope)
 	}
 	for _, l := range named.OfClients {
 		if entry := markerEntry(state.NeedOfAll(l.List).MarkerOf(l.Client)); !slices.Contains(entries, entry) {
@@ -179,16 +179,25 @@ func (x *tokenRequest) narrowScopeAt(caller *policy.Caller, audience string) err
 // markClient returns the entries of a token without a user. It names every scope, since the holder may lose each. The
 // caller must not modify the result.
 func (p *Pipeline) markClient(holder, scope string) []string {
-	entries, ok := p.clientMarkers.Load(clientScope{holder, scope})
+	return p.loadMarkers(clientScope{client: holder, scope: scope})
+}
+
+func (p *Pipeline) loadMarkers(key clientScope) []string {
+	entries, ok := p.clientMarkers.Load(key)
 	if ok {
 		return entries
 	}
 	var needs []state.Need
-	for _, item := range slices.Sorted(strings.FieldsSeq(scope)) { // or requests that differ only in their order would share no token
+	for _, item := range slices.Sorted(strings.FieldsSeq(key.scope)) { // or requests that differ only in their order would share no token
 		needs = append(needs, state.NeedOfScope(item))
 	}
-	entries = slices.Clip(appendNeeds(nil, holder, needs))
-	p.clientMarkers.Store(clientScope{strings.Clone(holder), strings.Clone(scope)}, entries)
+	entries = appendNeeds(nil, key.client, needs)
+	if key.secret != "" {
+		entries = append(entries, markerEntry(state.SecretMarker(key.client, key.secret)))
+	}
+
+	entries = slices.Clip(entries)
+	p.clientMarkers.Store(clientScope{strings.Clone(key.client), strings.Clone(key.scope), strings.Clone(key.secret)}, entries)
 	return entries
 }
 

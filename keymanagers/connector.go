@@ -11,6 +11,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 )
@@ -219,6 +220,8 @@ type (
 		AddSecret(ctx context.Context, c Client, keep *time.Duration) (Client, error)
 		// DropSecret ends a secret after keep at the latest. Only one that is not the newest can be kept.
 		DropSecret(ctx context.Context, c Client, id string, keep time.Duration) error
+		// EndLeakedSecrets ends all secrets but the newest, and revokes the tokens that they have got.
+		EndLeakedSecrets(ctx context.Context, c Client) (command.Result, error)
 	}
 	// Adopter assigns an existing client to an application and changes nothing else. FindClient reads such a
 	// client without asking for its secret, and Verify checks the secret.

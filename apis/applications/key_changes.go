@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -397,6 +398,31 @@ func (s *Service) DropSecret(ctx context.Context, v *state.View, dev *Developer,
 		return &KeyError{r.manager.GetName(), nil, err}
 	}
 	return nil
+}
+
+// EndLeakedSecrets ends the previous secret of a key, and revokes the tokens of all its secrets but the current one.
+func (s *Service) EndLeakedSecrets(ctx context.Context, v *state.View, dev *Developer, application, id string) (command.Result, error) {
+	r, err := s.secretKeeperFor(v, dev, application, id)
+	if err != nil {
+		return command.Result{}, err
+	}
+	if err := mayManage(dev, r.manager, r.key); err != nil {
+		return command.Result{}, err
+	}
+	if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Secrets); err != nil {
+		return command.Result{}, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	result, err := r.keeper.EndLeakedSecrets(ctx, r.client)
+	switch {
+	case errors.Is(err, clients.ErrNotRotated):
+		return result, &Refused{CodeConflict, err.Error()}
+	case err != nil:
+		return result, &KeyError{r.manager.GetName(), nil, err}
+	}
+	return result, nil
 }
 
 // multiSecretKey is an application key whose OAuth client can have several secrets at once.

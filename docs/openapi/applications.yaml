@@ -560,6 +560,31 @@ paths:
         <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
+  /devportal/v1/applications/{id}/keys/{key}/end-leaked-secret:
+    post:
+      operationId: endLeakedApplicationSecret
+      tags: [Applications]
+      summary: End a built-in key's old secret as leaked, with the tokens that it got
+      description: |-
+        Add a secret first, and restart the callers with it. This ends the previous secret, and the tokens of all secrets but
+        the newest. 409 means that no old secret works or can have tokens. A key at another server gets `not_supported`.
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/KeyId'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/WaitGateways'
+        - $ref: 'common.yaml#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: Ended
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/KeyRevocation'}
+        <<: *action-problems
+        '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/keys/{key}/prepare:
     post:
       operationId: prepareApplicationKey

@@ -704,6 +704,32 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
         <<: *update-problems
+  /admin/v1/clients/{id}/end-leaked-secret:
+    post:
+      operationId: endLeakedClientSecret
+      tags: [Clients]
+      summary: End a client's old secret as leaked, with the tokens that it got
+      description: |-
+        Rotate the secret first, and restart the callers with the new one. This ends the previous secret, the registration
+        access token, and the tokens of all secrets but the current one. Refresh tokens stay, since they need the current secret.
+        409 means that no old secret works or can have tokens.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/ClientIdOrUrl'
+        - $ref: 'common.yaml#/components/parameters/WaitGateways'
+        - $ref: 'common.yaml#/components/parameters/Timeout'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '200':
+          description: Ended
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
+            text/event-stream: {schema: {type: string}}
+        <<: *update-problems
   /admin/v1/initial-access-tokens:
     post:
       operationId: createInitialAccessToken

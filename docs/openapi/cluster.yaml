@@ -291,7 +291,6 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/Force'
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204':
           description: Removed
@@ -306,7 +305,6 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '200':
           description: The node is a voter
@@ -322,8 +320,6 @@ paths:
       tags: [Cluster]
       summary: Transfer leadership
       security: [{adminToken: []}]
-      parameters:
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: false
         content:
@@ -349,8 +345,6 @@ paths:
         expiry. The response is 409 `clock_right` if the cluster time is not ahead, and nothing changes.
         This call works while the nodes reject other requests because the cluster time is ahead.
       security: [{adminToken: []}]
-      parameters:
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: false
         content:
@@ -500,8 +494,6 @@ paths:
       tags: [Cluster]
       summary: Rotate the gossip key of a pool
       security: [{adminToken: []}]
-      parameters:
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: false
         content:
@@ -555,8 +547,6 @@ paths:
       summary: Change the log level of all nodes for a while
       description: The default for `ttl` is one hour. The levels `debug` and `info` need no quorum.
       security: [{adminToken: []}]
-      parameters:
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: true
         content:
@@ -577,8 +567,6 @@ paths:
       summary: Record that a snapshot was stored and verified
       description: Only then does a downloaded snapshot count as a backup. A backup-only token is enough.
       security: [{adminToken: []}]
-      parameters:
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: true
         content:
@@ -627,7 +615,6 @@ paths:
         - $ref: '#/components/parameters/Foreign'
         - {name: exact, in: query, schema: {type: string, enum: ['true', 'false']}}
         - {name: dry_run, in: query, schema: {type: string, enum: ['true', 'false']}}
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: true
         content:

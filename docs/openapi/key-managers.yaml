@@ -491,7 +491,6 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/KeyId'
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204':
           description: Discarded. Nothing changes at the key manager
@@ -507,7 +506,6 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/KeyId'
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
         '202':
@@ -550,7 +548,6 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '200':
           description: The differences and the result of each repair

@@ -112,8 +112,6 @@ paths:
       summary: Explain why a gateway would accept or reject a token now
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
-      parameters:
-        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: true
         content:

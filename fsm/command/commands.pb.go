@@ -474,6 +474,67 @@ func (x *PutClient) GetExpect() uint64 {
 	return 0
 }
 
+// EndLeakedSecrets ends a client's previous secret, and revokes the tokens of all secrets that the client has replaced.
+type EndLeakedSecrets struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	ClientId      string                 `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	Expect        uint64                 `protobuf:"varint,3,opt,name=expect,proto3" json:"expect,omitempty"` // expected generation of the client; 0: any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndLeakedSecrets) Reset() {
+	*x = EndLeakedSecrets{}
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndLeakedSecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndLeakedSecrets) ProtoMessage() {}
+
+func (x *EndLeakedSecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndLeakedSecrets.ProtoReflect.Descriptor instead.
+func (*EndLeakedSecrets) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *EndLeakedSecrets) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *EndLeakedSecrets) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *EndLeakedSecrets) GetExpect() uint64 {
+	if x != nil {
+		return x.Expect
+	}
+	return 0
+}
+
 type DeleteClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -487,7 +548,7 @@ type DeleteClient struct {
 
 func (x *DeleteClient) Reset() {
 	*x = DeleteClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +560,7 @@ func (x *DeleteClient) String() string {
 func (*DeleteClient) ProtoMessage() {}
 
 func (x *DeleteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +573,7 @@ func (x *DeleteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClient.ProtoReflect.Descriptor instead.
 func (*DeleteClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteClient) GetTenant() string {
@@ -564,7 +625,7 @@ type IssueOpaque struct {
 
 func (x *IssueOpaque) Reset() {
 	*x = IssueOpaque{}
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -576,7 +637,7 @@ func (x *IssueOpaque) String() string {
 func (*IssueOpaque) ProtoMessage() {}
 
 func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -589,7 +650,7 @@ func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueOpaque.ProtoReflect.Descriptor instead.
 func (*IssueOpaque) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IssueOpaque) GetHash() []byte {
@@ -640,7 +701,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +713,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +726,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Revoke) GetTenant() string {
@@ -744,7 +805,7 @@ type Consume struct {
 
 func (x *Consume) Reset() {
 	*x = Consume{}
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +817,7 @@ func (x *Consume) String() string {
 func (*Consume) ProtoMessage() {}
 
 func (x *Consume) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +830,7 @@ func (x *Consume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consume.ProtoReflect.Descriptor instead.
 func (*Consume) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Consume) GetTenant() string {
@@ -819,7 +880,7 @@ type PutSigningKey struct {
 
 func (x *PutSigningKey) Reset() {
 	*x = PutSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +892,7 @@ func (x *PutSigningKey) String() string {
 func (*PutSigningKey) ProtoMessage() {}
 
 func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +905,7 @@ func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSigningKey.ProtoReflect.Descriptor instead.
 func (*PutSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PutSigningKey) GetKey() *state.SigningKey {
@@ -897,7 +958,7 @@ type ReplaceKeys struct {
 
 func (x *ReplaceKeys) Reset() {
 	*x = ReplaceKeys{}
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +970,7 @@ func (x *ReplaceKeys) String() string {
 func (*ReplaceKeys) ProtoMessage() {}
 
 func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +983,7 @@ func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceKeys.ProtoReflect.Descriptor instead.
 func (*ReplaceKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplaceKeys) GetTenant() string {
@@ -976,7 +1037,7 @@ type RotateSigningKey struct {
 
 func (x *RotateSigningKey) Reset() {
 	*x = RotateSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1049,7 @@ func (x *RotateSigningKey) String() string {
 func (*RotateSigningKey) ProtoMessage() {}
 
 func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1062,7 @@ func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSigningKey.ProtoReflect.Descriptor instead.
 func (*RotateSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RotateSigningKey) GetTenant() string {
@@ -1061,7 +1122,7 @@ type DropSigningKey struct {
 
 func (x *DropSigningKey) Reset() {
 	*x = DropSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1134,7 @@ func (x *DropSigningKey) String() string {
 func (*DropSigningKey) ProtoMessage() {}
 
 func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1147,7 @@ func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSigningKey.ProtoReflect.Descriptor instead.
 func (*DropSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DropSigningKey) GetTenant() string {
@@ -1136,7 +1197,7 @@ type NoteKeySetUse struct {
 
 func (x *NoteKeySetUse) Reset() {
 	*x = NoteKeySetUse{}
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1209,7 @@ func (x *NoteKeySetUse) String() string {
 func (*NoteKeySetUse) ProtoMessage() {}
 
 func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1222,7 @@ func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeySetUse.ProtoReflect.Descriptor instead.
 func (*NoteKeySetUse) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NoteKeySetUse) GetTenant() string {
@@ -1195,7 +1256,7 @@ type PutClusterKey struct {
 
 func (x *PutClusterKey) Reset() {
 	*x = PutClusterKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1268,7 @@ func (x *PutClusterKey) String() string {
 func (*PutClusterKey) ProtoMessage() {}
 
 func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1281,7 @@ func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterKey.ProtoReflect.Descriptor instead.
 func (*PutClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutClusterKey) GetKey() *state.ClusterKey {
@@ -1247,7 +1308,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1320,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1333,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PutJoinToken) GetHash() []byte {
@@ -1301,7 +1362,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1374,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1387,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Join) GetHash() []byte {
@@ -1359,7 +1420,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1432,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1445,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutNode) GetNode() *state.Node {
@@ -1404,7 +1465,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1477,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1490,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1456,7 +1517,7 @@ type PutGateway struct {
 
 func (x *PutGateway) Reset() {
 	*x = PutGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1529,7 @@ func (x *PutGateway) String() string {
 func (*PutGateway) ProtoMessage() {}
 
 func (x *PutGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1542,7 @@ func (x *PutGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGateway.ProtoReflect.Descriptor instead.
 func (*PutGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutGateway) GetGateway() *state.Gateway {
@@ -1507,7 +1568,7 @@ type DeleteGateway struct {
 
 func (x *DeleteGateway) Reset() {
 	*x = DeleteGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1519,7 +1580,7 @@ func (x *DeleteGateway) String() string {
 func (*DeleteGateway) ProtoMessage() {}
 
 func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1532,7 +1593,7 @@ func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateway.ProtoReflect.Descriptor instead.
 func (*DeleteGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteGateway) GetId() string {
@@ -1552,7 +1613,7 @@ type PutAdminToken struct {
 
 func (x *PutAdminToken) Reset() {
 	*x = PutAdminToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1625,7 @@ func (x *PutAdminToken) String() string {
 func (*PutAdminToken) ProtoMessage() {}
 
 func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1638,7 @@ func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAdminToken.ProtoReflect.Descriptor instead.
 func (*PutAdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PutAdminToken) GetHash() []byte {
@@ -1604,7 +1665,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1677,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1690,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RecordBackup) GetBackup() *state.StoredBackup {
@@ -1650,7 +1711,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[26]
+	mi := &file_fsm_command_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1723,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[26]
+	mi := &file_fsm_command_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1736,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1725,7 +1786,11 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect:\t\x88\xb5\x18\x06\x92\xb5\x18\x01\x12\"`\n" +
 	"\tPutClient\x120\n" +
 	"\x06client\x18\x01 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\t\x88\xb5\x18\a\x92\xb5\x18\x01\a\"\x92\x01\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\t\x88\xb5\x18\a\x92\xb5\x18\x01\a\"s\n" +
+	"\x10EndLeakedSecrets\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x16\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x12\x88\xb5\x18\xa5\x01\x92\xb5\x18\x01\b\xa0\xb5\x18\x01\xb8\xb5\x18\x01\"\x92\x01\n" +
 	"\fDeleteClient\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -1839,7 +1904,7 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_fsm_command_commands_proto_goTypes = []any{
 	(*Bootstrap)(nil),          // 0: keyraft.command.v1.Bootstrap
 	(*TermStart)(nil),          // 1: keyraft.command.v1.TermStart
@@ -1849,55 +1914,56 @@ var file_fsm_command_commands_proto_goTypes = []any{
 	(*SetIssuer)(nil),          // 5: keyraft.command.v1.SetIssuer
 	(*PutTenant)(nil),          // 6: keyraft.command.v1.PutTenant
 	(*PutClient)(nil),          // 7: keyraft.command.v1.PutClient
-	(*DeleteClient)(nil),       // 8: keyraft.command.v1.DeleteClient
-	(*IssueOpaque)(nil),        // 9: keyraft.command.v1.IssueOpaque
-	(*Revoke)(nil),             // 10: keyraft.command.v1.Revoke
-	(*Consume)(nil),            // 11: keyraft.command.v1.Consume
-	(*PutSigningKey)(nil),      // 12: keyraft.command.v1.PutSigningKey
-	(*ReplaceKeys)(nil),        // 13: keyraft.command.v1.ReplaceKeys
-	(*RotateSigningKey)(nil),   // 14: keyraft.command.v1.RotateSigningKey
-	(*DropSigningKey)(nil),     // 15: keyraft.command.v1.DropSigningKey
-	(*NoteKeySetUse)(nil),      // 16: keyraft.command.v1.NoteKeySetUse
-	(*PutClusterKey)(nil),      // 17: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),       // 18: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),               // 19: keyraft.command.v1.Join
-	(*PutNode)(nil),            // 20: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),         // 21: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),         // 22: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),      // 23: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),      // 24: keyraft.command.v1.PutAdminToken
-	(*RecordBackup)(nil),       // 25: keyraft.command.v1.RecordBackup
-	(*Expire)(nil),             // 26: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),      // 27: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),       // 28: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),   // 29: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),         // 30: keyraft.state.v1.Node
-	(*state.Client)(nil),       // 31: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil),  // 32: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),   // 33: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),    // 34: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),      // 35: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),   // 36: keyraft.state.v1.AdminToken
-	(*state.StoredBackup)(nil), // 37: keyraft.state.v1.StoredBackup
+	(*EndLeakedSecrets)(nil),   // 8: keyraft.command.v1.EndLeakedSecrets
+	(*DeleteClient)(nil),       // 9: keyraft.command.v1.DeleteClient
+	(*IssueOpaque)(nil),        // 10: keyraft.command.v1.IssueOpaque
+	(*Revoke)(nil),             // 11: keyraft.command.v1.Revoke
+	(*Consume)(nil),            // 12: keyraft.command.v1.Consume
+	(*PutSigningKey)(nil),      // 13: keyraft.command.v1.PutSigningKey
+	(*ReplaceKeys)(nil),        // 14: keyraft.command.v1.ReplaceKeys
+	(*RotateSigningKey)(nil),   // 15: keyraft.command.v1.RotateSigningKey
+	(*DropSigningKey)(nil),     // 16: keyraft.command.v1.DropSigningKey
+	(*NoteKeySetUse)(nil),      // 17: keyraft.command.v1.NoteKeySetUse
+	(*PutClusterKey)(nil),      // 18: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),       // 19: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),               // 20: keyraft.command.v1.Join
+	(*PutNode)(nil),            // 21: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),         // 22: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),         // 23: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),      // 24: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),      // 25: keyraft.command.v1.PutAdminToken
+	(*RecordBackup)(nil),       // 26: keyraft.command.v1.RecordBackup
+	(*Expire)(nil),             // 27: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),      // 28: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),       // 29: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),   // 30: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),         // 31: keyraft.state.v1.Node
+	(*state.Client)(nil),       // 32: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil),  // 33: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),   // 34: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),    // 35: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),      // 36: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),   // 37: keyraft.state.v1.AdminToken
+	(*state.StoredBackup)(nil), // 38: keyraft.state.v1.StoredBackup
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	27, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	28, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	29, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	30, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	28, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	31, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	32, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	33, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	33, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
-	29, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
-	29, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	34, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	30, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	30, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	35, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	36, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	37, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
+	28, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	29, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	30, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	31, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	29, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	32, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	33, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	34, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	34, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	30, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	30, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	35, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	31, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	31, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	36, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	37, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	38, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -1917,7 +1983,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   27,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -137,6 +137,7 @@ const (
 	KindRecordWebhookProgress    Kind = 136
 	KindContinueAPIChange        Kind = 137
 	KindReleaseHolders           Kind = 160
+	KindEndLeakedSecrets         Kind = 165
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -272,6 +273,7 @@ func (*ReplayWebhook) Kind() Kind            { return KindReplayWebhook }
 func (*RecordWebhookProgress) Kind() Kind    { return KindRecordWebhookProgress }
 func (*ContinueAPIChange) Kind() Kind        { return KindContinueAPIChange }
 func (*ReleaseHolders) Kind() Kind           { return KindReleaseHolders }
+func (*EndLeakedSecrets) Kind() Kind         { return KindEndLeakedSecrets }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -542,6 +544,8 @@ func newPayload(k Kind) Command {
 		return &ContinueAPIChange{}
 	case KindReleaseHolders:
 		return &ReleaseHolders{}
+	case KindEndLeakedSecrets:
+		return &EndLeakedSecrets{}
 	}
 	return nil
 }

@@ -305,7 +305,7 @@ func TestExchangesWithoutActorAreLimited(t *testing.T) {
 			break
 		}
 	}
-	assert.Equal(t, 62, count) // the signing key, the audience and the scope take one entry each
+	assert.Equal(t, 61, count) // the signing key, the secret, the audience and the scope take one entry each
 }
 
 // TestActorChainDepthIsLimited checks that the depth of the act claim is limited.

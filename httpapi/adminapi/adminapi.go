@@ -37,6 +37,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/keyraft/keyraft/apis/applications"
@@ -241,7 +242,14 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	}
 
 	routes := []httpapi.Route{a.watchRoute()}
-	for _, group := range [][]endpoint{
+	for _, e := range a.listEndpoints() {
+		routes = append(routes, a.buildRoute(a.withAccessChanges(a.withOnce(e))))
+	}
+	return httpapi.SetDefaultPower(authz.Read, routes), nil
+}
+
+func (a *api) listEndpoints() []endpoint {
+	return slices.Concat(
 		a.clientEndpoints(), a.userEndpoints(), a.userLoginEndpoints(), a.resetEndpoints(), a.revocationEndpoints(),
 		a.previewEndpoints(), a.gatewayEndpoints(), a.keyEndpoints(), a.tenantEndpoints(), a.registryEndpoints(),
 		a.registrationEndpoints(), a.issuerEndpoints(), a.keyManagerEndpoints(), a.auditEndpoints(), a.apiEndpoints(),
@@ -254,10 +262,5 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.agentEndpoints(), a.trafficEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
 		a.apiKeyEndpoints(), a.subscriptionEndpoints(), a.binEndpoints(),
-	} {
-		for _, e := range group {
-			routes = append(routes, a.buildRoute(a.withAccessChanges(a.withOnce(e))))
-		}
-	}
-	return httpapi.SetDefaultPower(authz.Read, routes), nil
+	)
 }

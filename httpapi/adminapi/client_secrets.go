@@ -2,10 +2,15 @@ package adminapi
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
+	"time"
 
 	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // secretMembers holds the members with which a request chooses a client's secret and its end.
@@ -80,4 +85,34 @@ func (a *api) rotateClientSecret(r *request) error {
 	return a.changeClient(r, func(c *clients.Registered, expect uint64) (*clients.Registered, error) {
 		return a.Clients.UpdateSecrets(r.ctx, r.view, r.tenant, c.ClientID, change, expect)
 	})
+}
+
+func (a *api) endLeakedSecret(r *request) error {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
+	c, err := r.pathClient()
+	if err != nil {
+		return err
+	}
+	cond, err := r.ifMatch(c.Generation)
+	if err != nil {
+		return err
+	}
+
+	start := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
+	defer cancel()
+	result, err := a.Clients.EndLeakedSecrets(ctx, r.tenant, c.ClientID, cond.NamedGeneration())
+	switch {
+	case errors.Is(err, clients.ErrNotRotated):
+		return conflictError("conflict", "", err.Error())
+	case errors.Is(err, command.Stale):
+		return errChanged
+	case err != nil:
+		return err
+	}
+	done := revokeResponse{Revoked: tokens.Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}}
+	return a.writeReceipt(r, done, start, timeout)
 }

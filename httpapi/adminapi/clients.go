@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
@@ -33,6 +34,10 @@ func (a *api) clientEndpoints() []endpoint {
 		{method: "PATCH", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.patchClient},
 		{method: "DELETE", path: clientsPath + "/{id}", tenanted: true, idempotent: true, query: []string{purgeParam}, serve: a.deleteClient},
 		{method: "POST", path: clientsPath + "/{id}/secret", tenanted: true, idempotent: true, serve: a.rotateClientSecret},
+		{
+			method: "POST", path: clientsPath + "/{id}/end-leaked-secret", tenanted: true, idempotent: true, revokes: true,
+			query: []string{"wait", "timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.endLeakedSecret,
+		},
 	}
 }
 

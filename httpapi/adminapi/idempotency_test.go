@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"github.com/valyala/fasthttp/fasthttputil"
 
+	"github.com/keyraft/keyraft/docs"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -218,4 +219,21 @@ func TestRetriedKeyRevocationRotatesOnce(t *testing.T) {
 	status, text = k.send("/admin/v1/revocations", `{"key_id":"`+successor+`"}`, "interrupted")
 	assert.Equal(t, 200, status, "the retry of an interrupted one: %s", text)
 	assert.NotEqual(t, successor, active())
+}
+
+// The command line repeats a write after a lost answer if the document gives it the header.
+func TestTheOpenAPIDocumentSaysWhichEndpointsHonourAKey(t *testing.T) {
+	t.Parallel()
+	text, err := docs.OpenAPI()
+	require.NoError(t, err)
+	var doc struct {
+		Paths map[string]map[string]json.RawMessage
+	}
+	require.NoError(t, json.Unmarshal(text, &doc))
+
+	for _, e := range new(api).listEndpoints() {
+		if operation := doc.Paths[e.path][strings.ToLower(e.method)]; e.method != "GET" {
+			assert.Equal(t, e.idempotent, strings.Contains(string(operation), "parameters/IdempotencyKey"), "%s %s", e.method, e.path)
+		}
+	}
 }

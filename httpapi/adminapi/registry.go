@@ -356,6 +356,9 @@ func (g *collection[T]) changeRow(
 		}
 
 		cond, err := r.ifMatch(line.Generation)
+		if command.HasKey(r.ctx) && string(r.Request.Header.Peek(fasthttp.HeaderIfMatch)) == entityTag(0) {
+			cond, err = access.Precondition{Named: true}, nil // an earlier attempt may have given a built-in entry its first row
+		}
 		if err != nil {
 			return err
 		}

@@ -114,7 +114,8 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		}
 		routes = append(routes, httpapi.Route{
 			Method: e.method, Path: e.path, FormerPaths: e.formerPaths, Tenanted: true, Class: httpapi.Admin, Timeout: timeout, NoView: true,
-			Revokes: e.waitsForGateways && (e.method == "DELETE" || strings.HasSuffix(e.path, "/revoke")),
+			Revokes: e.waitsForGateways && (e.method == "DELETE" || strings.HasSuffix(e.path, "/revoke") ||
+				strings.HasSuffix(e.path, "/end-leaked-secret")),
 			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 				err := access.MapError(a.serve(&e, c))
 				if e.formatError != nil {

@@ -34,6 +34,7 @@ func (a *api) keyEndpoints() []endpoint {
 			counts: ending, serve: a.regenerateSecret,
 		},
 		{method: "POST", path: keyPath + "/revoke", query: wait, waitsForGateways: true, counts: ending, serve: a.revokeTokens},
+		{method: "POST", path: keyPath + "/end-leaked-secret", query: wait, waitsForGateways: true, counts: ending, serve: a.endLeakedSecret},
 		{method: "POST", path: keyPath + "/prepare", callsKeyManager: true, serve: a.prepareKey},
 		{method: "POST", path: keyPath + "/clean-up", callsKeyManager: true, counts: ending, serve: a.cleanUp},
 		{method: "POST", path: keyPath + "/token", callsKeyManager: true, serve: a.issueToken},
@@ -346,6 +347,24 @@ func (a *api) revokeTokens(r *request) error {
 	done, err := a.revokeKey(r, timeout)
 	if err != nil {
 		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, done)
+}
+
+func (a *api) endLeakedSecret(r *request) error {
+	timeout, err := access.ReceiptTimeout(r.query)
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	result, err := a.Applications.EndLeakedSecrets(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	if err != nil {
+		return err
+	}
+
+	done := new(keyRevocation)
+	if timeout != 0 {
+		done.receipt = a.awaitReceipt(r, result, start, timeout)
 	}
 	return r.writeJSON(fasthttp.StatusOK, done)
 }

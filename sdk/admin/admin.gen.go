@@ -7001,6 +7001,15 @@ type DeleteClientParams struct {
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
 }
 
+// EndLeakedClientSecretParams defines parameters for EndLeakedClientSecret.
+type EndLeakedClientSecretParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
 // ReadClusterAuditFeedParams defines parameters for ReadClusterAuditFeed.
 type ReadClusterAuditFeedParams struct {
 	// After `start` (the default), `now`, or a position from this feed
@@ -8050,6 +8059,17 @@ func ReplaceClient(id string, body ClientRegistration) Call[ClientWithSecret] {
 	segment0 := escapeClientID(id)
 	req := Request{Method: "PUT", Path: "/admin/v1/clients/" + segment0, Body: body}
 	return Call[ClientWithSecret]{req}
+}
+
+// EndLeakedClientSecret is POST /admin/v1/clients/{id}/end-leaked-secret: End a client's old secret as leaked, with the tokens that it got.
+func EndLeakedClientSecret(id string, params *EndLeakedClientSecretParams) Call[Revocation] {
+	segment0 := escapeClientID(id)
+	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/end-leaked-secret"}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[Revocation]{req}
 }
 
 // PreviewClientChange is POST /admin/v1/clients/{id}/preview: Validate a client update without applying it.

@@ -84,6 +84,8 @@ func (h *openAPISuite) checkApplications() {
 	dev("DELETE", one+"/secrets/"+oldest["id"].(string), nil, 204)
 	dev("GET", keys+"/none/secrets", nil, 404)
 	dev("DELETE", one+"/secrets/none", nil, 404)
+	dev("POST", one+"/end-leaked-secret?wait=gateways&timeout=1ms", nil, 200)
+	dev("POST", keys+"/none/end-leaked-secret", nil, 404)
 	dev("POST", one+"/clean-up", nil, 409)
 	dev("POST", one+"/prepare", nil, 409)
 

@@ -381,6 +381,7 @@ func (h *openAPISuite) checkClients() {
 	h.checkAdmin("POST", "clients/orders/secret", nil, 200)
 	h.checkAdmin("POST", "clients/orders/secret", map[string]any{"keep": "10m"}, 200)
 	h.checkAdmin("POST", "clients/orders/secret", map[string]any{"keep": "soon"}, 400)
+	h.checkAdmin("POST", "clients/orders/end-leaked-secret?wait=gateways&timeout=1ms", nil, 200)
 
 	h.checkAdmin("DELETE", "clients/nobody", nil, 404)
 	h.checkAdmin("DELETE", "clients/orders", nil, 204)

@@ -63,7 +63,7 @@ func TestARotationEndsThePreviousSecretAfterAWeek(t *testing.T) {
 
 	assert.Contains(t, s.expectCLI(0, "client", "rotate-secret", "web"), "previous_secret_expires_at")
 	expectEnd("web", week)
-	s.expectCLI(0, "client", "rotate-secret", "web", "--keep", "720h")
+	s.expectCLI(0, "client", "rotate-secret", "web", "--keep", "720h", "--yes")
 	expectEnd("web", 720*time.Hour)
 	s.patch("clients/web", 200, `{"client_name":"Shop"}`)
 	expectEnd("web", 720*time.Hour)

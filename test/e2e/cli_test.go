@@ -99,7 +99,7 @@ func TestCommandLine(t *testing.T) {
 	for _, file := range []string{secret, renewed} { // both live
 		run(0, "token", "issue", "--client-id", "orders", "--client-secret-file", file)
 	}
-	run(0, "client", "rotate-secret", "orders")
+	run(0, "client", "rotate-secret", "orders", "--yes")
 	run(1, append([]string{"token", "issue"}, auth...)...) // the oldest of three is gone
 	auth[3] = renewed
 

@@ -17,7 +17,7 @@ func commonActions() []action {
 		{6, (*world).crossTenants}, {8, (*world).revokeToken}, {4, (*world).revokeClient}, {3, (*world).revokeTenant},
 		{2, (*world).revokeSigningKey}, {3, (*world).switchClient}, {2, (*world).replaceClient}, {4, (*world).rotateSecret},
 		{2, (*world).suspendTenant}, {1, (*world).rotateKeys}, {1, (*world).distrust}, {1, (*world).replaceAPI}, {8, (*world).jump},
-		{6, (*world).backUpAndRestore},
+		{6, (*world).backUpAndRestore}, {4, (*world).endLeakedSecret},
 	}
 }
 
@@ -81,6 +81,9 @@ func (w *world) keepToken(c *credential, got apitest.Response, payer *user, pare
 	c.pays = hasPay(got)
 	if id := readJWT(c.text).Kid; id != "" {
 		c.grounds = append(c.grounds, w.signingKey(id), signedIn(w.in))
+	}
+	if c.app == nil { // which only a test token has
+		c.grounds = append(c.grounds, gotWith(c.client, c.client.secrets[len(c.client.secrets)-1]))
 	}
 	w.noteSubscriptions(c)
 	w.newAccessToken(c, int64(life), payer, parents...)
@@ -193,7 +196,7 @@ func (w *world) crossTenants() {
 	)).Field("access_token")
 	w.do(a.admin, "deleteCrossAppRule", nil, "b") // which stops only new ones
 	got := w.do(w.as(web, w.in), "token", form("grant_type", bearerGrant, "assertion", assertion))
-	grounds := []string{trustAcross, vouchedBy(grant.tenant)}
+	grounds := []string{trustAcross, vouchedBy(grant.tenant), gotWith(grant.client, grant.client.secrets[len(grant.client.secrets)-1])}
 	w.keepToken(&credential{client: web, grounds: grounds, perhaps: []string{signedIn(grant.tenant)}}, got, nil, grant)
 }
 
@@ -314,6 +317,34 @@ func (w *world) rotateSecret() {
 	w.do(w.here().admin, "rotateClientSecret", body, c.id)
 	w.retireSecrets(c, keep)
 	w.addSecret(c, body["client_secret"].(string))
+}
+
+// endLeakedSecret follows the recipe for a leak: a rotation, a caller with the new secret, and the end of the old one.
+func (w *world) endLeakedSecret() {
+	c := w.pickClient(func(c *client) bool { return c.tenant == w.in && c.worksIn(w.in) && !c.mapped })
+	w.tellChange("the secret of %s leaks, and an administrator adds another", c.name)
+	var secret string
+	if c.key == "" {
+		secret = w.do(w.here().admin, "rotateClientSecret", object{}, c.id).Field("client_secret")
+	} else {
+		secret = w.do(w.here().admin, "addApplicationSecret", object{}, c.app.id, c.key).Field("consumer_secret")
+	}
+	w.retireSecrets(c, true)
+	old := c.secrets
+	w.addSecret(c, secret)
+	w.getTokenOf(c)
+	w.check()
+
+	w.tellChange("an administrator ends the old secret of %s as leaked", c.name)
+	if c.key == "" {
+		w.doWithReceipt(w.here().admin, "endLeakedClientSecret", nil, c.id)
+	} else {
+		w.doWithReceipt(w.here().admin, "endLeakedApplicationSecret", nil, c.app.id, c.key)
+	}
+	w.end(secretOf(c, len(old)))
+	for _, leaked := range old {
+		w.end(gotWith(c, leaked))
+	}
 }
 
 func (w *world) suspendTenant() {

@@ -219,6 +219,11 @@ func issuedFor(a *application) string      { return "the tokens that mapped clie
 func tokensOf(c *client, t *tenant) string { return "the tokens of " + c.name + " in tenant " + t.name }
 func exchangedFrom(k *manager) string      { return "what was exchanged from " + k.name }
 
+// gotWith is the ground of the tokens that a client has got with one of its secrets.
+func gotWith(c *client, secret string) string {
+	return fmt.Sprint("the tokens of ", secretOf(c, slices.Index(c.secrets, secret)+1))
+}
+
 // nameAt is a subject, session or token of a key manager, as one tenant sees it.
 func nameAt(k *manager, t *tenant, name string) string {
 	return name + " at " + k.name + " in tenant " + t.name

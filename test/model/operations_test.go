@@ -81,7 +81,7 @@ var leftOut = map[string]string{
 		withdrawResetLink requestPasswordReset setPasswordByLink newPassword requestVerification verifyAddress passkeyLogin secondFactor
 		setUpFactor setAuthenticator addPasskey makeRecoveryCodes removeFactor deleteUserCredential disconnectAccount`,
 
-	"It needs a key that has two secrets or has failed at its server": `addApplicationSecret deleteApplicationSecret generateWSO2Secret
+	"It needs a key that has two secrets or has failed at its server": `deleteApplicationSecret generateWSO2Secret
 		revokeWSO2Secret cleanUpApplicationKey dropPendingChange retryPendingChange repairKeyManager`,
 
 	"It only says where audit events go": `createWebhook replaceWebhook patchWebhook deleteWebhook rotateWebhookSecret replayWebhook

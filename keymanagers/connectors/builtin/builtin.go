@@ -326,6 +326,15 @@ func (c *Connector) DropSecret(ctx context.Context, client keymanagers.Client, i
 	return c.cfg.Clients.DropSecret(ctx, current.view, c.tenant, client.ID, id, keep, current.GetGeneration())
 }
 
+// EndLeakedSecrets ends the client's previous secret, and revokes the tokens of all but the current one.
+func (c *Connector) EndLeakedSecrets(ctx context.Context, client keymanagers.Client) (command.Result, error) {
+	current, err := c.findOwnedClient(ctx, client)
+	if err != nil {
+		return command.Result{}, err
+	}
+	return c.cfg.Clients.EndLeakedSecrets(ctx, c.tenant, client.ID, current.GetGeneration())
+}
+
 // Token issues a client credentials test token. The client's secret is not required.
 func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
 	current, err := c.findOwnedClient(ctx, client)

@@ -93,7 +93,7 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 func (a *api) errorHint(r request, e *apiError) string {
 	switch {
 	case e.code == "outcome_unknown":
-		return "the change may have been applied: check before you repeat it"
+		return "" // sendPatiently repeats the request, or says what to do
 	case e.code == "in_bin":
 		return "that is 'undelete NAME' or 'delete NAME --purge'; to keep it in the bin and add this one too, use --ignore-bin"
 	case e.status == http.StatusUnauthorized && (r.authorize != nil || r.basic):

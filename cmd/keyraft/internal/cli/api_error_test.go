@@ -40,7 +40,7 @@ func TestErrorResponsesAreExplained(t *testing.T) {
 		},
 			want: "keyraft: no leader (temporarily_unavailable); try again in 5s\n"},
 		{name: "an outcome that nobody knows", answer: fakeResponse{status: 503, body: `{"code":"outcome_unknown","title":"Service Unavailable"}`},
-			want: "keyraft: Service Unavailable (outcome_unknown); the change may have been applied: check before you repeat it\n"},
+			want: "keyraft: Service Unavailable (outcome_unknown)\n"},
 		{name: "a proxy's page", answer: fakeResponse{status: 502, body: `<html>bad gateway</html>`}, want: "answered 502 Bad Gateway without saying why; if it is not a Keyraft node, set --addr or KEYRAFT_ADDR\n"},
 		{
 			name: "a redirect is not followed", answer: fakeResponse{status: 302, header: map[string]string{"Location": "https://elsewhere/"}},

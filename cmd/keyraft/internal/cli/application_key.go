@@ -118,7 +118,7 @@ func newKeyUpdateCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "update APPLICATION KEY", Short: "Update a key, here and at its key manager", Args: requireArgs("APPLICATION", "KEY"),
 		Example: "  keyraft application key update Shop production --grant client_credentials --scope read\n" +
-			"  keyraft application key update Shop production --keep 0",
+			"  keyraft application key update Shop production --keep 0\n  keyraft application key update Shop production --leaked --wait gateways",
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			m, err := f.requestFields()
 			if err != nil {
@@ -147,6 +147,9 @@ func newKeyUpdateCommand(dial dialer) *cobra.Command {
 
 	f.add(cmd)
 	secret.addKeep(cmd)
+	new(leakFlags).addToUpdate(cmd, dial, &secret.keep, func(args []string) admin.Operation {
+		return applicationRequest("POST", nil, args[0], "keys", args[1], "end-leaked-secret")
+	})
 	return cmd
 }
 

@@ -25,7 +25,8 @@ func newKeySecretCommand(dial dialer) *cobra.Command {
 		Use: "rotate-secret APPLICATION KEY", Short: "Give a key a new secret; the previous one ends after seven days",
 		Long: `Give a key a new secret. The previous secret stays valid for seven days, or for the time of
 --keep. Roll out the new secret before then. 'application key update APPLICATION KEY --keep 0' ends
-the old one earlier.
+the old one earlier, and with --leaked in place of --keep it also revokes the tokens that it got.
+While the previous secret still works, another rotation would end it, and so needs --yes.
 
 Only the built-in key manager keeps two secrets; at most other servers, the old one stops working
 at once. With --leaked, Keyraft tries the old secret there, and rotates a second time if it still
@@ -55,7 +56,8 @@ func (r *keyRotation) run(ctx context.Context, api *api, application, key string
 	add := applicationRequest("POST", nil, application, "keys", key, "secrets")
 	show := r.out.hiding("consumer_secret")
 	keep, hasKeep := body["keep"]
-	switch needsTwoSecrets := keep > 0 || body["expires_in"] > 0; {
+	needsTwoSecrets := keep > 0 || body["expires_in"] > 0
+	switch {
 	case r.leaked && needsTwoSecrets:
 		return usage.Errorf("a leaked secret must not stay valid; leave --keep and --secret-expires out")
 	case r.leaked:
@@ -70,13 +72,17 @@ func (r *keyRotation) run(ctx context.Context, api *api, application, key string
 		return printLeak(api, answer, &r.out, r.wait.isSet())
 	case r.wait.isSet():
 		return usage.Errorf("--wait has nothing to wait for, because the key's tokens stay valid; --leaked revokes them")
-	case needsTwoSecrets:
-		add.Body = body
-		return api.run(ctx, add, show)
-	case hasKeep:
+	case hasKeep && !needsTwoSecrets:
 		return api.run(ctx, replace, show)
 	}
 
+	if err := api.confirmKeyRotation(ctx, application, key, r.keep); err != nil {
+		return err
+	}
+	if needsTwoSecrets {
+		add.Body = body
+		return api.run(ctx, add, show)
+	}
 	if err := api.run(ctx, add, show); codeOf(err) != "not_supported" {
 		return err
 	}
@@ -84,6 +90,32 @@ func (r *keyRotation) run(ctx context.Context, api *api, application, key string
 		return err
 	}
 	api.io.warn("This key manager cannot overlap two secrets, so expect the previous one to have ended. Deploy the new one now.")
+	return nil
+}
+
+// confirmKeyRotation is confirmClientRotation for a key.
+func (a *api) confirmKeyRotation(ctx context.Context, application, key string, keep *string) error {
+	if a.yes || endsAtOnce(keep) {
+		return nil
+	}
+
+	var secrets struct {
+		Items []struct {
+			ExpiresAt int64 `json:"expires_at"`
+		}
+	}
+	switch err := a.sendAs(ctx, applicationRequest("GET", nil, application, "keys", key, "secrets"), &secrets); {
+	case codeOf(err) == "not_supported": // the key has only one
+		return nil
+	case err != nil:
+		return err
+	}
+
+	for _, previous := range secrets.Items[min(1, len(secrets.Items)):] {
+		if previous.ExpiresAt == 0 || previous.ExpiresAt > time.Now().Unix() {
+			return a.confirmEndOfPreviousSecret()
+		}
+	}
 	return nil
 }
 

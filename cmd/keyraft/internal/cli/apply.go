@@ -137,7 +137,7 @@ func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply
 		return plan, nil
 	}
 	err = api.rehearse(cmd.Context(), plan)
-	if errors.Is(err, apply.ErrTryAgain) {
+	if errors.Is(err, apply.ErrTryAgain) || errors.As(err, new(lostDryRunError)) {
 		err = api.rehearse(cmd.Context(), plan)
 	}
 	lacksRoom := admin.StatusOf(err) == http.StatusServiceUnavailable || errors.Is(err, apply.ErrTooLarge)
@@ -165,11 +165,11 @@ func (a *api) rehearse(ctx context.Context, plan *apply.Plan) error {
 	reader := *dry
 	reader.dryRun = "" // this request names it in the path
 	if err := plan.Rehearse(ctx, dry.asCaller(), a.io.Env); err != nil {
-		return err
+		return dry.markLostDryRun(err)
 	}
 	answer, err := reader.send(ctx, admin.GetAccessChanges(dry.dryRun))
 	plan.AccessChanges = accessChangesIn(answer)
-	return err
+	return dry.markLostDryRun(err)
 }
 
 // runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.

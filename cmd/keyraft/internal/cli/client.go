@@ -210,6 +210,7 @@ func newClientGetCommand(dial dialer) *cobra.Command {
 func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 	var f clientFlags
 	var replace bool
+	var chosen any // the secret that the update sets
 	build := func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 		members, err := f.requestFields(cmd, c)
 		if err != nil {
@@ -218,6 +219,7 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 		if len(members) == 0 {
 			return nil, usage.Errorf("nothing to change; set a field such as --scope, or use --file")
 		}
+		chosen = members["client_secret"]
 		if replace {
 			return admin.ReplaceClient(args[0], admin.ClientRegistration{}).WithBody(members), nil
 		}
@@ -228,15 +230,34 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 		Use:   "update CLIENT",
 		Short: "Update the given fields of a client",
 		Example: "  keyraft client update orders --scope read --remove-scope write\n" +
-			"  keyraft client update orders --replace --file client.json",
+			"  keyraft client update orders --replace --file client.json\n  keyraft client update orders --leaked --wait gateways",
 		Args: requireArgs("CLIENT"),
-		RunE: runReviewedRequest(dial, build, "", asResult("updated")),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			op, err := build(cmd, args)
+			if err != nil {
+				return err
+			}
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+
+			if chosen != nil {
+				if err := api.confirmClientRotation(cmd.Context(), args[0], chosen, f.secret.keep); err != nil {
+					return err
+				}
+			}
+			return api.runReviewed(cmd.Context(), op, "", asResult("updated"))
+		},
 	}
 
 	f.add(cmd)
 	f.secret.addKeep(cmd)
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole client: omitted fields are reset to their defaults")
-	return withPreview(cmd, dial, build)
+	new(leakFlags).addToUpdate(withPreview(cmd, dial, build), dial, &f.secret.keep, func(args []string) admin.Operation {
+		return admin.EndLeakedClientSecret(args[0], nil)
+	})
+	return cmd
 }
 
 func newClientApproveCommand(dial dialer) *cobra.Command {

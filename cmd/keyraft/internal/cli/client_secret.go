@@ -1,12 +1,16 @@
 package cli
 
 import (
+	"context"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/server/config"
 )
 
 // secretFlags holds the flags that choose a client's secret, and say when it and the previous one end. A flag that
@@ -68,33 +72,92 @@ func (f *secretFlags) chooseView(out *secretFile) view {
 func newClientRotateSecretCommand(c console, dial dialer) *cobra.Command {
 	var out secretFile
 	var f secretFlags
+	var leak leakFlags
 	cmd := &cobra.Command{
 		Use:   "rotate-secret CLIENT",
 		Short: "Give a client a new secret; the previous one ends after seven days",
 		Long: `Give a client a new secret. The previous secret stays valid for seven days, or for the time
 of --keep. Roll out the new secret before then. 'client update ID --keep 0' ends the old one
-earlier. Use --keep 0 to revoke a leaked secret immediately.
+earlier, and 'client update ID --leaked' also revokes the tokens that it got. While the previous
+secret still works, another rotation would end it, and so needs --yes.
 
 With --secret-file, the secret comes from your secret store. If it is the current one
 already, nothing is rotated, so the command is safe to repeat.`,
 		Example: "  keyraft client rotate-secret orders\n  keyraft client rotate-secret orders --secret-out orders.secret --keep 1h\n" +
-			"  keyraft client rotate-secret orders --secret-file orders.secret --keep 1h --secret-expires 720h",
+			"  keyraft client rotate-secret orders --secret-file orders.secret --keep 1h --secret-expires 720h\n" +
+			"  keyraft client rotate-secret orders --leaked --wait gateways",
 		Args: requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			body := map[string]any{}
-			if err := f.setFields(c, body, "keep"); err != nil {
+			if err := errors.Join(leak.check(f.keep), f.setFields(c, body, "keep")); err != nil {
 				return err
 			}
 			call := admin.RotateClientSecret(args[0], admin.RotateSecretRequest{}).WithBody(body)
+			if leak.leaked {
+				body["keep"] = "0"
+				return leak.rotateClient(cmd.Context(), api, args[0], call, f.chooseView(&out))
+			}
+
+			if err := api.confirmClientRotation(cmd.Context(), args[0], body["client_secret"], f.keep); err != nil {
+				return err
+			}
 			if len(body) == 0 {
 				call.Body = nil
 			}
 			return api.run(cmd.Context(), call, f.chooseView(&out))
 		}),
 	}
+	leak.add(cmd, "the current secret has leaked: end it now, and revoke its tokens; callers fail until they have the new one")
 	f.add(cmd)
 	f.addKeep(cmd)
 	out.add(cmd, "secret-out", "new secret")
 	cmd.MarkFlagsMutuallyExclusive("secret-file", "secret-out")
 	return cmd
+}
+
+// endsAtOnce reports whether the value of --keep is 0. keep is nil without that flag.
+func endsAtOnce(keep *string) bool {
+	if keep == nil {
+		return false
+	}
+	d, err := config.ParseDuration(*keep)
+	return err == nil && d == 0
+}
+
+// confirmClientRotation fails if a rotation would end a previous secret that still works, unless that is meant. chosen is the
+// secret to set, or nil.
+func (a *api) confirmClientRotation(ctx context.Context, id string, chosen any, keep *string) error {
+	if a.yes || endsAtOnce(keep) {
+		return nil
+	}
+
+	var client struct {
+		HasPrevious bool `json:"previous_secret_valid"`
+	}
+	if err := a.sendAs(ctx, admin.GetClient(id), &client); err != nil {
+		return err
+	}
+	if !client.HasPrevious {
+		return nil
+	}
+
+	if chosen != nil { // only the server can tell whether it is the current one, which rotates nothing
+		var found admin.RegistrationPreview
+		if err := a.sendAs(ctx, admin.PreviewClientChange(id, admin.ClientPatch{"client_secret": chosen}), &found); err != nil {
+			return err
+		}
+		isOfSecret := func(r admin.FieldRemark) bool { return r.Field == "client_secret" }
+		if !slices.ContainsFunc(found.Warnings, isOfSecret) || slices.ContainsFunc(found.Problems, isOfSecret) {
+			return nil
+		}
+	}
+	return a.confirmEndOfPreviousSecret()
+}
+
+func (a *api) confirmEndOfPreviousSecret() error {
+	if a.lacksYes() {
+		return errors.New("the previous secret still works and may be in use, and a rotation would end it, so nothing was changed; " +
+			"if no caller has it any more, add --yes")
+	}
+	return new(confirmation).confirm(a.io, "The previous secret still works, and may be in use. A new secret ends it at once.")
 }

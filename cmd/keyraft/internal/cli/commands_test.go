@@ -162,11 +162,11 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/devportal/v1/applications/a1/keys/k1", status: 202, answer: `{"id":"k1","state":"pending","detail":"left at kc"}`, shows: []string{"left at kc"},
 		},
 		{
-			name: "application key new secret", args: "application key rotate-secret a1 k1", method: "POST",
+			name: "application key new secret", args: "application key rotate-secret a1 k1 -y", method: "POST",
 			target: "/devportal/v1/applications/a1/keys/k1/secrets", status: 201, answer: `{"consumer_secret":"s3cr3t"}`, shows: []string{"s3cr3t"},
 		},
 		{
-			name: "application key new secret with an end", args: "application key rotate-secret a1 k1 --keep 10m --secret-expires 1h",
+			name: "application key new secret with an end", args: "application key rotate-secret a1 k1 --keep 10m --secret-expires 1h -y",
 			method: "POST", target: "/devportal/v1/applications/a1/keys/k1/secrets", sends: `{"expires_in":3600,"keep":600}`,
 			status: 201, answer: `{"consumer_secret":"s3cr3t"}`, shows: []string{"s3cr3t"},
 		},
@@ -534,7 +534,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/clients/orders/secret", sends: `{"keep":"0"}`, answer: `{"client_id":"orders","client_secret":"n3w"}`, shows: []string{"n3w"},
 		},
 		{
-			name: "rotate to a chosen secret", args: "client rotate-secret orders --secret-file - --keep 1h --secret-expires 2030-01-31T12:00:00Z",
+			name: "rotate to a chosen secret", args: "client rotate-secret orders --secret-file - --keep 1h --secret-expires 2030-01-31T12:00:00Z -y",
 			stdin: "from-the-store\n", method: "POST", target: "/admin/v1/clients/orders/secret",
 			sends:  `{"client_secret":"from-the-store","client_secret_expires_at":1896091200,"keep":"1h"}`,
 			answer: `{"client_id":"orders","previous_secret_expires_at":1795566317}`, shows: []string{"2026-11-25T00:25:17Z"},
@@ -561,7 +561,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/clients/orders", sends: `{"approved":false}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"},
 		},
 		{
-			name: "rotate secret", args: "client rotate-secret orders", method: "POST",
+			name: "rotate secret", args: "client rotate-secret orders -y", method: "POST",
 			target: "/admin/v1/clients/orders/secret", answer: `{"client_id":"orders","client_secret":"n3w"}`, shows: []string{"n3w"},
 		},
 		{

@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -19,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,11 +64,12 @@ type api struct {
 	out    printer
 	io     console
 
-	yes             bool       // the value of --yes
-	confirmsLockout bool       // the value of --confirm-lockout
-	createMissing   *bool      // the value of --create-missing; nil if the command has no such flag
-	edits           []listEdit // how the command's update changes stored lists
-	dryRun          string     // if set, all requests go to the dry run with this ID
+	yes             bool         // the value of --yes
+	confirmsLockout bool         // the value of --confirm-lockout
+	createMissing   *bool        // the value of --create-missing; nil if the command has no such flag
+	edits           []listEdit   // how the command's update changes stored lists
+	dryRun          string       // if set, all requests go to the dry run with this ID
+	isDryRunLost    *atomic.Bool // set once a request has not reached the dry run's node, or has got no answer
 }
 
 // secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
@@ -305,57 +306,6 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 	return a.awaitAPIChange(ctx, *r.underWay, answer)
 }
 
-// callPatiently retries a 503 with Retry-After for a limited time, to outlast an election or a full queue, and moves on to the
-// next node of a list. Retries use the same Idempotency-Key.
-func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
-	a.chooseNode(ctx)
-	pr := a.io.startProgress("waiting for "+a.currentNode(), 0)
-	defer pr.Stop()
-
-	key := newRandomID()
-	deadline := time.Now().Add(a.io.RetryTimeout)
-	var unavailable *apiError // the latest of this round
-	for tries := 1; ; tries++ {
-		node := a.currentNode()
-		answer, err := a.onlyAt(node).callAtRightNode(ctx, r, key)
-		if refusal, ok := errors.AsType[*apiError](err); ok && refusal.asksToRetry() {
-			unavailable = refusal
-		} else if !mayTryElsewhere(err) || ctx.Err() != nil {
-			return answer, err
-		}
-
-		a.leaveNode(node)
-		if tries%len(a.nodes) != 0 {
-			continue
-		}
-		if unavailable == nil {
-			return nil, err
-		}
-		if err := awaitRetry(ctx, unavailable, deadline); err != nil {
-			return nil, err
-		}
-		unavailable = nil
-	}
-}
-
-func (e *apiError) asksToRetry() bool {
-	return e.status == http.StatusServiceUnavailable && e.retryAfter >= 0
-}
-
-// awaitRetry waits for as long as the refusal asks. It returns the refusal if that would pass the deadline.
-func awaitRetry(ctx context.Context, refusal *apiError, deadline time.Time) error {
-	wait := max(refusal.retryAfter, 100*time.Millisecond)
-	if time.Now().Add(wait).After(deadline) {
-		return refusal
-	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(wait):
-		return nil
-	}
-}
-
 func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMessage, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -383,8 +333,8 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)
 	}
-	if r.method == http.MethodPost && r.form == nil {
-		req.Header.Set("Idempotency-Key", key)
+	if r.method != http.MethodGet && r.form == nil && key != "" {
+		req.Header["idempotency-key"] = []string{key} // in its usual spelling, net/http would repeat the request at any route
 	}
 	if r.ifMatch != "" {
 		req.Header.Set("If-Match", r.ifMatch)
@@ -404,7 +354,7 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("read the response from %s: %w", a.currentNode(), err)
+		return nil, &connError{fmt.Errorf("read the response from %s: %w", a.currentNode(), err), true}
 	}
 	if len(answer) > maxResponseBytes {
 		return nil, fmt.Errorf("the response from %s is larger than %s; is it a Keyraft node?", a.currentNode(), progress.FormatBytes(maxResponseBytes))

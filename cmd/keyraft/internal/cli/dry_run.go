@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -28,6 +29,7 @@ func (a *api) startDryRun(ctx context.Context) (dry *api, end func(), err error)
 	live = *live.onlyAt(live.currentNode()) // it holds the dry run
 	dry = new(live)
 	dry.dryRun = run.ID
+	dry.isDryRunLost = new(atomic.Bool)
 	return dry, func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 		defer cancel()
@@ -47,4 +49,17 @@ func (a *api) callAtRightNode(ctx context.Context, r request, key string) (json.
 			return answer, err
 		}
 	}
+}
+
+// lostDryRunError is the failure of a dry run that has ended with its node. Another one may succeed.
+type lostDryRunError struct{ error }
+
+func (e lostDryRunError) Unwrap() error { return e.error }
+
+// markLostDryRun returns err, as a lostDryRunError if the node of a's dry run has failed.
+func (a *api) markLostDryRun(err error) error {
+	if err != nil && a.isDryRunLost.Load() {
+		return lostDryRunError{err}
+	}
+	return err
 }

@@ -95,8 +95,8 @@ func (a *api) leaveNode(failed string) {
 
 // connError means that a node has not answered.
 type connError struct {
-	error             // explains it
-	mayHaveActed bool // the request asks for a change, and may have arrived
+	error               // explains it
+	mayHaveArrived bool // there was a connection
 }
 
 func (e *connError) Unwrap() error { return e.error }
@@ -114,14 +114,7 @@ func (a *api) do(req *http.Request) (*http.Response, error) {
 		err = wrapped.Err // the wrapper repeats the method and URL
 	}
 	if !wasConnected.Load() || req.Method == http.MethodGet {
-		return nil, &connError{error: a.explainConnError(err)}
+		return nil, &connError{a.explainConnError(err), wasConnected.Load()}
 	}
-	err = fmt.Errorf("%s did not answer (%w), but may have made the change; check that before you try again", a.currentNode(), err)
-	return nil, &connError{err, true}
-}
-
-// mayTryElsewhere reports whether a request that has got no answer can go to another node without taking effect twice.
-func mayTryElsewhere(err error) bool {
-	failure, ok := errors.AsType[*connError](err)
-	return ok && !failure.mayHaveActed
+	return nil, &connError{fmt.Errorf("%s did not answer (%w)", a.currentNode(), err), true}
 }

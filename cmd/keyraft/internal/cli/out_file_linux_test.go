@@ -36,7 +36,7 @@ func TestCommandsWriteIntoPipesAndThroughLinks(t *testing.T) {
 	e := startWatchedNode(t).newEnv(t)
 	e.line(0, "client create --id orders")
 	for _, command := range []string{
-		"client create --secret-out", "client rotate-secret orders --secret-out", "client registration-token create --token-out",
+		"client create --secret-out", "client rotate-secret orders --yes --secret-out", "client registration-token create --token-out",
 		"audit export", "operator snapshot save",
 	} {
 		dir := t.TempDir()

@@ -52,7 +52,7 @@ func TestSecretsGoToFiles(t *testing.T) {
 
 	assert.NotContains(t, n.runCLI(t, cliCall{args: []string{"gateway", "register", "edge1", "--credential-out", path("c2")}}).out, "Z2s=")
 
-	got := n.runCLI(t, cliCall{args: []string{"client", "rotate-secret", "orders", "--secret-out", path("none")}})
+	got := n.runCLI(t, cliCall{args: []string{"client", "rotate-secret", "orders", "--yes", "--secret-out", path("none")}})
 	assert.Equal(t, 1, got.code, got.err)
 	assert.Contains(t, got.err, "has no client_secret")
 }

@@ -100,7 +100,7 @@ func TestClientsAndKeysTakeTheSameFlagsForARotation(t *testing.T) {
 			at, _ := e.Expect(200, "GET", "/admin/v1/clients/"+id, nil).JSON[member].(float64)
 			return at
 		}
-		first, second := rotate(""), rotate("--keep 2h --secret-expires 720h")
+		first, second := rotate(""), rotate("--keep 2h --secret-expires 720h --yes")
 		assert.Equal(t, 200, e.requestToken(id, first), command)
 		end := timeOf("previous_secret_expires_at")
 		assert.NotZero(t, end, command)

@@ -41,19 +41,9 @@ func (s *streamResponse) release() {
 	s.stop()
 }
 
-// openDownload is openStream for a request without a body. It repeats a 503 with Retry-After for a limited time.
+// openDownload is openStream for a request without a body, which it repeats as callPatiently does.
 func (a *api) openDownload(ctx context.Context, op admin.Operation) (*streamResponse, error) {
-	deadline := time.Now().Add(a.io.RetryTimeout)
-	for {
-		resp, err := a.openStream(ctx, op, nil, -1)
-		refusal, ok := errors.AsType[*apiError](err)
-		if !ok || !refusal.asksToRetry() {
-			return resp, err
-		}
-		if err := awaitRetry(ctx, refusal, deadline); err != nil {
-			return nil, err
-		}
-	}
+	return sendPatiently(ctx, a, requestOf(op), func(node *api) (*streamResponse, error) { return node.openStream(ctx, op, nil, -1) })
 }
 
 // openStream sends a request with a streamed body or response. body may be nil; otherwise it returns a reader
@@ -88,6 +78,9 @@ func (a *api) openStream(ctx context.Context, op admin.Operation, body func(aliv
 	resp, err := a.do(req) // its error has the cause of ctx
 	if err != nil {
 		stop()
+		if body != nil && isUnanswered(err) && !r.isRead() {
+			return nil, withUnknownOutcome(err)
+		}
 		return nil, err
 	}
 	if resp.StatusCode/100 != 2 {

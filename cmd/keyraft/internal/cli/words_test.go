@@ -155,7 +155,8 @@ func TestACommandMovesOnToANodeThatWorks(t *testing.T) {
 	e.line(0, "client update Shop --scope write --dry-run"+list(down))
 	e.line(0, "client list"+list(dies)).says("web")
 
-	e.line(1, "role create clerk"+list(dies)).says("may have made the change").wroteNothing()
+	e.line(0, "role create clerk"+list(dies))
+	e.line(1, "role create teller --addr "+dies).says("may have made the change").wroteNothing()
 	e.line(1, "client list --addr "+down+",http://127.0.0.1:2").says("nothing listens")
 }
 
