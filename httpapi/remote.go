@@ -26,14 +26,23 @@ func (p Proxies) containsAddr(a netip.Addr) bool {
 // returns the right-most address in X-Forwarded-For that is not a trusted proxy. Entries further
 // left can be forged. Host names are never resolved.
 func ClientIP(c *fasthttp.RequestCtx) string {
-	peer, ok := netip.AddrFromSlice(c.RemoteIP())
-	if !ok {
+	at, _ := findClient(c)
+	if !at.IsValid() {
 		return c.RemoteIP().String()
 	}
-	at := peer.Unmap()
+	return at.String()
+}
+
+// findClient returns the address for ClientIP. isKnown is false if it is only that of a proxy whose report cannot be read.
+func findClient(c *fasthttp.RequestCtx) (at netip.Addr, isKnown bool) {
+	peer, ok := netip.AddrFromSlice(c.RemoteIP())
+	if !ok {
+		return netip.Addr{}, false
+	}
+	at = peer.Unmap()
 	r := requestOf(c)
 	if r == nil || len(r.proxies) == 0 || !r.proxies.containsAddr(at) {
-		return at.String()
+		return at, true
 	}
 
 	lines := c.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor)
@@ -48,14 +57,14 @@ func ClientIP(c *fasthttp.RequestCtx) string {
 
 			before, ok := parseHop(item)
 			if !ok || hops == maxHops {
-				return at.String() // the last address that a trusted proxy reported
+				return at, false // the last address that a trusted proxy reported
 			}
 			if at = before; !r.proxies.containsAddr(at) {
-				return at.String()
+				return at, true
 			}
 		}
 	}
-	return at.String()
+	return at, true
 }
 
 // parseHop parses one X-Forwarded-For entry: an IP address with an optional port.

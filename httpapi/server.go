@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,6 +111,8 @@ type Config struct {
 	TLS *tls.Config
 	// Proxies are trusted to report their clients' addresses and certificates.
 	Proxies Proxies
+	// AdminNetworks limits from where CheckAdminNetwork admits a request. Empty admits all.
+	AdminNetworks []netip.Prefix
 	// ClientCerts configures the source of client certificates. nil disables them.
 	ClientCerts *ClientCerts
 	// Session, if set, is called for requests without an Authorization header. It returns the caller's session

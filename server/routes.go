@@ -42,6 +42,11 @@ func (s *Server) buildHTTP() error {
 		return err
 	}
 
+	adminNetworks, err := s.cfg.AdminNetworks()
+	if err != nil {
+		return err
+	}
+
 	svc := s.services
 	finder := svc.newCallerFinder()
 	web, err := portal.New(portal.Deps{
@@ -110,7 +115,7 @@ func (s *Server) buildHTTP() error {
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
 		Issuer: s.clusterIssuer, Tracer: s.tracer,
 		PageStyle: pages.AssetPath("style.css"), PageBrand: pages.NewBrandFinder(s.node.LocalView), PageTexts: pageTexts,
-		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
+		TLS: s.tls, Proxies: trusted, AdminNetworks: adminNetworks, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
 		Refused: svc.recordRefusal, NameClient: oauthapi.NewClientNamer(s.node.LocalView),
 		IsKnown:   func(r *refusals.Record, value string) bool { return isKnownValue(s.node.LocalView(), r, value) },
@@ -308,6 +313,7 @@ func (s *Services) authenticateBearer(v *state.View, token string) (tokens.Calle
 		if g := v.GatewayByCredential(hash); g != nil {
 			caller.Tenants, found = g.GetTenants(), !g.GetRevocationsOnly()
 		} else if a := v.AdminToken(hash); a != nil {
+			caller.IsOperator = true
 			found = a.GetExpiresAt() == 0 || a.GetExpiresAt() > max(v.Clock(), s.cfg.Now().UnixMilli())
 			if a.GetTenant() != "" {
 				caller.Tenants = []string{a.GetTenant()}

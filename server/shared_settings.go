@@ -45,6 +45,7 @@ func sharedSettings(c *config.Config) map[string]string {
 		"smtp":                    describeSMTP(c.SMTP),
 		"issuer_token_files":      "[" + strings.Join(slices.Sorted(slices.Values(c.IssuerTokenFiles)), ", ") + "]",
 		"outbound_allow":          "[" + strings.Join(slices.Sorted(slices.Values(c.OutboundAllow)), " ") + "]",
+		"admin_allow":             "[" + strings.Join(slices.Sorted(slices.Values(c.AdminAllow)), " ") + "]",
 		"backup.to":               cmp.Or(c.Backup.To, "unset"),
 		"backup.every":            c.Backup.Every.String(),
 		"backup.keep":             strconv.Itoa(c.Backup.Keep),

@@ -26,6 +26,8 @@ type Caller struct {
 	// Tenants lists the tenants whose tokens a gateway or operator may see; empty means all. A Client sees
 	// only its own tenant.
 	Tenants []string
+	// IsOperator says that the caller has an admin token.
+	IsOperator bool
 }
 
 func (c *Caller) isPrivileged() bool { return c.Client == nil }

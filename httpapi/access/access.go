@@ -47,8 +47,11 @@ type Caller struct {
 	backupOnly bool
 	reads      bool // it has a read-only admin token or keyraft:read, at an endpoint that takes these
 	isInDryRun bool
-	presented  *tokens.Presented
-	scopes     []string // of which it needed one
+	// isPrivileged says that the token can administer or read all, even if this endpoint takes it for a developer's.
+	isPrivileged bool
+
+	presented *tokens.Presented
+	scopes    []string // of which it needed one
 }
 
 // HasScope reports whether the caller's access token has scope and the client is still allowed it. Only
@@ -216,10 +219,22 @@ func (f *Authenticator) AuthenticateCaller(
 		}
 		return f.verifyBinding(ctx, c, v, s, presented)
 	}, scopes...)
-	if caller != nil {
-		httpapi.NoteCaller(ctx, caller.Tenant, caller.ID, true)
+	if caller == nil {
+		return nil, err
 	}
-	return caller, err
+	if err := caller.CheckNetwork(c); err != nil {
+		return nil, err
+	}
+	httpapi.NoteCaller(ctx, caller.Tenant, caller.ID, true)
+	return caller, nil
+}
+
+// CheckNetwork refuses an admin token, and the token of an administrator, an operator or a reader, from outside admin_allow.
+func (c *Caller) CheckNetwork(request *fasthttp.RequestCtx) error {
+	if !c.isPrivileged {
+		return nil
+	}
+	return httpapi.CheckAdminNetwork(request)
 }
 
 // RecheckCaller checks that the caller's token is still valid during a stream or after a wait. It skips the DPoP
@@ -256,7 +271,7 @@ func (f *Authenticator) resolveCaller(
 		return &Caller{
 			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !t.IsLimited(),
 			hash: hash[:], backupOnly: t.GetBackupOnly(), reads: t.GetReadOnly(), isInDryRun: f.IsInDryRun,
-			presented: presented, scopes: scopes,
+			isPrivileged: true, presented: presented, scopes: scopes,
 		}, nil
 	}
 
@@ -313,10 +328,14 @@ func (f *Authenticator) resolveCaller(
 		return nil, oauth.InsufficientScope.Withf("the client or user is no longer allowed the scope %s", strings.Join(scopes, " or "))
 	}
 
+	isPrivileged := slices.ContainsFunc(strings.Fields(s.Scope), func(scope string) bool {
+		return scope == oauth.ScopeAdmin || scope == oauth.ScopeCluster || v.IsReadScope(s.Tenant, scope)
+	})
 	s.Scope = strings.Join(tokenScopes, " ")
 	caller := &Caller{
 		Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user,
-		reads: slices.Contains(tokenScopes, oauth.ScopeRead), isInDryRun: f.IsInDryRun, presented: presented, scopes: scopes,
+		reads: slices.Contains(tokenScopes, oauth.ScopeRead), isInDryRun: f.IsInDryRun,
+		isPrivileged: isPrivileged, presented: presented, scopes: scopes,
 	}
 	if caller.HasScope(oauth.ScopeCluster) {
 		caller.Tenant = ""

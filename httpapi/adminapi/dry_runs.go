@@ -307,6 +307,9 @@ func (d *DryRuns) findCaller(c *fasthttp.RequestCtx, freshness state.Freshness) 
 	if caller == nil {
 		return nil, nil, errToken
 	}
+	if err := caller.CheckNetwork(c); err != nil { // before a fork is made for it
+		return nil, nil, err
+	}
 	if home := v.Tenant(caller.Tenant); home.GetDisabled() {
 		return nil, nil, access.ErrSuspended
 	}

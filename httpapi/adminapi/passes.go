@@ -118,6 +118,9 @@ func (a *api) watchRoute() httpapi.Route {
 	return httpapi.Route{
 		Method: "POST", Path: clusterPath + "/watch", Class: httpapi.Admin, NoView: true,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+			if err := httpapi.CheckAdminNetwork(c); err != nil {
+				return err
+			}
 			r := &request{RequestCtx: c, ctx: httpapi.Context(c)}
 			v, err := access.AwaitView(r.ctx, a.View, state.Stale)
 			if err != nil {

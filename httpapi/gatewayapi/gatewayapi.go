@@ -214,6 +214,11 @@ func (a *api) authenticateRequest(c *fasthttp.RequestCtx) (*caller, error) {
 	if err != nil {
 		return gw, err
 	}
+	if gw.gateway == "" { // an admin token
+		if err := httpapi.CheckAdminNetwork(c); err != nil {
+			return nil, err
+		}
+	}
 	httpapi.NoteCaller(ctx, strings.Join(gw.tenants, " "), "gateway "+gw.gateway, creds.cert == nil)
 	return gw, nil
 }

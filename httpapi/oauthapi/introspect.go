@@ -102,8 +102,11 @@ func (h *introspect) authenticateCaller(
 			return tokens.Caller{}, clients.Authenticated{}, err
 		}
 		caller, err := h.callerByToken(v, token)
+		if err == nil && caller.IsOperator {
+			err = httpapi.CheckAdminNetwork(c)
+		}
 		if err != nil {
-			return caller, clients.Authenticated{}, err
+			return tokens.Caller{}, clients.Authenticated{}, err
 		}
 		httpapi.NoteCaller(httpapi.Context(c), strings.Join(caller.Tenants, " "), "gateways and operators", true)
 		return caller, clients.Authenticated{}, nil

@@ -77,6 +77,9 @@ func (h *register) createByAdmin(users *grants.Pipeline) func(c *fasthttp.Reques
 		if !ok || clients.IsInitialToken(basic.Secret) {
 			return h.create(c, v)
 		}
+		if err := httpapi.CheckAdminNetwork(c); err != nil { // first, so that nobody outside can try passwords here
+			return err
+		}
 
 		ctx, tenant := httpapi.Context(c), httpapi.TenantID(c)
 		// A person's password is not form-encoded (RFC 7617), but OAuth libraries encode every Basic header.

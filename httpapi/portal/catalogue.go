@@ -73,6 +73,9 @@ func (p *Portal) findDeveloper(c *fasthttp.RequestCtx, v *state.View) *applicati
 		return nil
 	}
 	if who.ReadOnly || slices.Contains(who.Scopes, oauth.ScopeAdmin) {
+		if httpapi.CheckAdminNetwork(c) != nil {
+			return nil
+		}
 		return &applications.Developer{Tenant: who.Tenant, Admin: true}
 	}
 

@@ -295,6 +295,9 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 	if !isPortalRequest(c) {
 		return errNotPortal
 	}
+	if err := httpapi.CheckAdminNetwork(c); err != nil {
+		return err
+	}
 
 	var in struct {
 		Token string `json:"token"`

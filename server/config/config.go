@@ -61,6 +61,8 @@ type Config struct {
 
 	Timing string `key:"timing" default:"safe" oneof:"safe lan wan" help:"Profile for the Raft timeouts. The profile safe tolerates slow disks and busy machines, and replaces a silent leader in about two seconds. The profile lan replaces a silent leader in less than a second, and needs a local network and fast disks. The profile wan is for nodes in several regions: it saves round trips, and doubles the Raft timeouts, write_timeout and staleness_bound. Use the same profile on every node."`
 
+	AdminAllow []string `key:"admin_allow" help:"Networks (CIDR) from which admin tokens work, and the tokens of administrators, operators and readers. Empty allows all. Behind a proxy, set proxy.trusted too. Logins, the account page, developers, SCIM, gateways and joining nodes are not limited."`
+
 	OutboundAllow []string `key:"outbound_allow" help:"Non-public networks (CIDR) that outgoing requests may reach. Keyraft never connects to link-local addresses. In dev mode, outgoing requests may always reach loopback addresses."`
 
 	OutboundProxy      Secret   `key:"outbound_proxy" help:"Forward proxy for outgoing HTTPS requests, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off. Traffic between nodes, LDAP and mail never use it."`

@@ -228,6 +228,7 @@ func TestInvalidServerSettingsAreRefused(t *testing.T) {
 		{"a token file without a URL", map[string]string{"issuer-token-files": "default /run/token"}, "issuer_token_files"},
 		{"a network that is none", map[string]string{"outbound-allow": "10.0.0.1"}, "outbound_allow"},
 		{"a proxy that is no network", map[string]string{"proxy-trusted": "proxy.example"}, "proxy.trusted"},
+		{"an administrator's network that is none", map[string]string{"admin-allow": "10.0.0.0/8,10.0.0.5"}, "admin_allow"},
 		{"certificates named by nobody", map[string]string{"proxy-client-cert-header": "Client-Cert"}, "proxy.trusted"},
 		{"a header with an underscore", map[string]string{"proxy-trusted": "10.0.0.1/32", "proxy-client-cert-header": "client_cert"},
 			"proxy.client_cert_header"},

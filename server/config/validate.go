@@ -110,6 +110,7 @@ func (c Config) Validate() error {
 	c.validateAddresses(k)
 	k.checkTLS(TLS{c.TLS.CertFile, c.TLS.KeyFile})
 	c.validateProxy(k)
+	c.validateAdminAllow(k)
 	c.validateNTLM(k)
 	c.SMTP.validate(k)
 	c.Backup.validate(k)

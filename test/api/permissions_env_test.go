@@ -59,6 +59,8 @@ type permissionEnv struct {
 	server    string          // the address that records name as their server's
 	secrets   map[string]bool // all that requests and responses have carried
 	dryWrites int             // that readers have made in dry runs
+	// forwardedFor, if set, is sent as X-Forwarded-For. The test is the node's trusted proxy.
+	forwardedFor string
 }
 
 type refusedRequest struct {
@@ -96,6 +98,7 @@ func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {
 		node: apitest.Start(t, map[string]string{
 			"bootstrap": "true", "seal-key-in-data-dir": "true", "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0",
 			"outbound-allow": "127.0.0.1/32", "outbound-proxy": "none",
+			"admin-allow": "127.0.0.1/32," + ourNetwork, "proxy-trusted": "127.0.0.1/32",
 		}),
 	}
 	w.secrets[w.node.AdminToken()] = true
@@ -151,6 +154,9 @@ func (w *permissionEnv) send(method, path, body string, credential ...string) pe
 	}
 	if strings.Contains(path, "/portal/session") {
 		header = append(header, portal.Header, "1")
+	}
+	if w.forwardedFor != "" {
+		header = append(header, "X-Forwarded-For", w.forwardedFor)
 	}
 	before := w.countChanges()
 	r := NewClient(w.t, w.node.URL, "").Send(method, path, body, header...)

@@ -26,7 +26,8 @@ import (
 // A refused request must change nothing. The test sees this in two ways: by the commands that the
 // node proposes during the request, and by the audit log at the end. What a principal may do in
 // their own tenant must be refused to the same kind of principal of another tenant, and for the
-// objects of another tenant. permissions_readers_test.go adds what holds for readers.
+// objects of another tenant. permissions_readers_test.go adds what holds for readers, and
+// permissions_networks_test.go what holds outside admin_allow.
 func TestPermissions(t *testing.T) {
 	t.Parallel()
 	principals, _, rows := readPermissions(t)
@@ -48,6 +49,7 @@ func TestPermissions(t *testing.T) {
 		for _, name := range principals {
 			w.checkRow(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme}, name, globex)
 		}
+		w.checkFromOutside(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme}, principals)
 		w.checkInReadersDryRun(&permissionRequest{row: row, route: &w.node.Routes[route], at: acme, objects: acme})
 		w.writeOffGateways()
 	}
@@ -76,6 +78,8 @@ type permissionRequest struct {
 	own        bool // the principal creates the objects instead of an operator
 	staleLogin bool // the user signed in an hour ago
 	object     pathObject
+
+	forwardedFor string // what the proxy reports; the test's own preparations come from inside
 }
 
 // checkRow sends the request of a row as one kind of principal and compares the result with the table.
@@ -202,7 +206,9 @@ func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (descrip
 
 	for _, credential := range w.credentials(r) {
 		body := w.fillPlaceholders(r.row.body, r)
+		w.forwardedFor = r.forwardedFor
 		a := w.send(r.row.method, path, body, credential...)
+		w.forwardedFor = ""
 		w.checkReadersAnswer(r, &a)
 		answers = append(answers, a)
 		description = strings.TrimSpace(r.row.method + " " + path + " " + body)
