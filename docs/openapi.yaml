@@ -25,6 +25,9 @@ info:
     effect. `outcome_unknown` means that it may have taken effect. A retry with the same `Idempotency-Key` is not
     executed twice.
 
+    **Messages.** A write to the admin or developer API may carry the header `X-Keyraft-Message`, with up to 1,000 bytes
+    of UTF-8. Its audit rows show that text as `message`.
+
     **Read-only members.** A `PUT` or `PATCH` may send back the response of a `GET`. Read-only members such as
     `created_at` are ignored if they are unchanged. A changed read-only member gets 400.
 

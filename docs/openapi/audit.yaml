@@ -31,11 +31,11 @@ paths:
       parameters:
         - {name: since, in: query, description: 'Earliest time, in seconds since 1970 or in RFC 3339 format', schema: {type: string}}
         - {name: until, in: query, description: 'Latest time, in the same format as `since`', schema: {type: string}}
-        - {name: actor, in: query, description: Any part of the actor's name, schema: {type: string}}
+        - {name: actor, in: query, description: Any part of `actor` or `actor_name`, schema: {type: string}}
         - {name: hide_logins, in: query, description: Leaves out accepted and refused sign-ins, schema: {type: boolean}}
-        - {name: action, in: query, schema: {type: string}}
+        - {name: action, in: query, description: The row's `action` or `change`, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
-        - {name: target, in: query, schema: {type: string}}
+        - {name: target, in: query, description: "The target's ID or name, or the name of the user, application or client that it belongs to", schema: {type: string}}
         - $ref: 'common.yaml#/components/parameters/Limit'
         - $ref: 'common.yaml#/components/parameters/Cursor'
         - $ref: 'common.yaml#/components/parameters/Consistency'
@@ -60,11 +60,11 @@ paths:
       parameters:
         - {name: since, in: query, description: 'Earliest time, in seconds since 1970 or in RFC 3339 format', schema: {type: string}}
         - {name: until, in: query, description: 'Latest time, in the same format as `since`', schema: {type: string}}
-        - {name: actor, in: query, description: Any part of the actor's name, schema: {type: string}}
+        - {name: actor, in: query, description: Any part of `actor` or `actor_name`, schema: {type: string}}
         - {name: hide_logins, in: query, description: Leaves out accepted and refused sign-ins, schema: {type: boolean}}
-        - {name: action, in: query, schema: {type: string}}
+        - {name: action, in: query, description: The row's `action` or `change`, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
-        - {name: target, in: query, schema: {type: string}}
+        - {name: target, in: query, description: "The target's ID or name, or the name of the user, application or client that it belongs to", schema: {type: string}}
       responses:
         '200':
           description: JSON objects, one per line
@@ -88,11 +88,11 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Limit'
         - {name: since, in: query, description: 'Earliest time, in seconds since 1970 or in RFC 3339 format', schema: {type: string}}
         - {name: until, in: query, description: 'Latest time, in the same format as `since`', schema: {type: string}}
-        - {name: actor, in: query, description: Any part of the actor's name, schema: {type: string}}
+        - {name: actor, in: query, description: Any part of `actor` or `actor_name`, schema: {type: string}}
         - {name: hide_logins, in: query, description: Leaves out accepted and refused sign-ins, schema: {type: boolean}}
-        - {name: action, in: query, schema: {type: string}}
+        - {name: action, in: query, description: The row's `action` or `change`, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
-        - {name: target, in: query, schema: {type: string}}
+        - {name: target, in: query, description: "The target's ID or name, or the name of the user, application or client that it belongs to", schema: {type: string}}
       responses: &audit-feed-responses
         '200':
           description: The rows after the position, if any
@@ -148,14 +148,18 @@ components:
         prev: {type: string, description: '`hash` of the previous row'}
         tenant: {type: string}
         actor: {type: string}
+        actor_name: {type: string, description: Name of the admin token or the client that `actor` names by its ID}
         actor_id: {type: string, description: ID of the user who acted}
         client: {type: string, description: The client through which the user acted}
         user: {type: string, description: Name of the user whom the affected object belongs to}
         address: {type: string, description: Source address of the request}
         request: {type: string, description: X-Request-Id of the request}
         action: {type: string}
+        change: {type: string, description: '`create`, `update` or `delete`, if `action` is a closer word such as `approve` or `purge`'}
+        message: {type: string, description: What the caller has sent in the header X-Keyraft-Message}
         kind: {type: string, description: Kind of the affected object}
         target: {type: string, description: Name or ID of the affected object}
+        target_name: {type: string, description: 'Name of the affected object, if `target` is its ID'}
         count: {type: integer, description: Number of events that this row stands for}
         about:
           type: object

@@ -43,6 +43,7 @@ type Caller struct {
 	// Registrant is the user whose applications a client manages, because she has registered it in WSO2's way. It may be nil.
 	Registrant *state.User
 
+	name       string // of an admin token, or of a client that acts for itself
 	hash       []byte // of an admin token
 	backupOnly bool
 	reads      bool // it has a read-only admin token or keyraft:read, at an endpoint that takes these
@@ -129,6 +130,7 @@ func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, 
 	origin := audit.Origin{
 		Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
 		Method: string(c.Method()), Path: string(c.Path()),
+		ActorName: caller.name, Message: string(c.Request.Header.Peek(audit.MessageHeader)),
 	}
 	if caller.Kind == verify.PrincipalUser && caller.User != nil {
 		origin.Actor = "user " + caller.User.GetUsername()
@@ -225,6 +227,9 @@ func (f *Authenticator) AuthenticateCaller(
 	if err := caller.CheckNetwork(c); err != nil {
 		return nil, err
 	}
+	if err := checkMessage(c); err != nil {
+		return nil, err
+	}
 	httpapi.NoteCaller(ctx, caller.Tenant, caller.ID, true)
 	return caller, nil
 }
@@ -270,7 +275,7 @@ func (f *Authenticator) resolveCaller(
 		}
 		return &Caller{
 			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !t.IsLimited(),
-			hash: hash[:], backupOnly: t.GetBackupOnly(), reads: t.GetReadOnly(), isInDryRun: f.IsInDryRun,
+			name: t.GetName(), hash: hash[:], backupOnly: t.GetBackupOnly(), reads: t.GetReadOnly(), isInDryRun: f.IsInDryRun,
 			isPrivileged: true, presented: presented, scopes: scopes,
 		}, nil
 	}
@@ -336,6 +341,9 @@ func (f *Authenticator) resolveCaller(
 		Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user,
 		reads: slices.Contains(tokenScopes, oauth.ScopeRead), isInDryRun: f.IsInDryRun,
 		isPrivileged: isPrivileged, presented: presented, scopes: scopes,
+	}
+	if s.Principal == verify.PrincipalClient {
+		caller.name = client.GetName()
 	}
 	if caller.HasScope(oauth.ScopeCluster) {
 		caller.Tenant = ""

@@ -42,7 +42,7 @@ type Deps struct {
 	// Operator returns the record of an admin token, or nil if the token is not valid.
 	Operator func(v *state.View, token string) (*state.AdminToken, error)
 	// SignedIn, if set, is called after a sign-in with an admin token. It must not block.
-	SignedIn func(tenant, tokenID, address string)
+	SignedIn func(tenant string, token *state.AdminToken, address string)
 	// OffersSignUp reports whether strangers may create an account in a tenant.
 	OffersSignUp func(v *state.View, tenant string) bool
 	// Brand returns the look of a request's tenant.

@@ -324,7 +324,7 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	if p.SignedIn != nil {
-		p.SignedIn(tenant, admin.GetId(), httpapi.ClientIP(c))
+		p.SignedIn(tenant, admin, httpapi.ClientIP(c))
 	}
 	return p.writeSession(c, v, s)
 }

@@ -1249,6 +1249,9 @@ type AuditRow struct {
 	// ActorID ID of the user who acted
 	ActorID string `json:"actor_id,omitzero"`
 
+	// ActorName Name of the admin token or the client that `actor` names by its ID
+	ActorName string `json:"actor_name,omitzero"`
+
 	// Address Source address of the request
 	Address string `json:"address,omitzero"`
 
@@ -1257,6 +1260,9 @@ type AuditRow struct {
 
 	// Before The old values of the changed fields
 	Before map[string]any `json:"before,omitzero"`
+
+	// Change `create`, `update` or `delete`, if `action` is a closer word such as `approve` or `purge`
+	Change string `json:"change,omitzero"`
 
 	// Client The client through which the user acted
 	Client string `json:"client,omitzero"`
@@ -1267,6 +1273,9 @@ type AuditRow struct {
 
 	// Kind Kind of the affected object
 	Kind string `json:"kind"`
+
+	// Message What the caller has sent in the header X-Keyraft-Message
+	Message string `json:"message,omitzero"`
 
 	// Prev `hash` of the previous row
 	Prev string `json:"prev"`
@@ -1279,7 +1288,10 @@ type AuditRow struct {
 
 	// Target Name or ID of the affected object
 	Target string `json:"target,omitzero"`
-	Tenant string `json:"tenant,omitzero"`
+
+	// TargetName Name of the affected object, if `target` is its ID
+	TargetName string `json:"target_name,omitzero"`
+	Tenant     string `json:"tenant,omitzero"`
 
 	// Time The cluster's time in seconds since 1970
 	Time float64 `json:"time"`
@@ -6907,14 +6919,18 @@ type ListAuditParams struct {
 	// Until Latest time, in the same format as `since`
 	Until string `form:"until,omitempty" json:"until,omitzero"`
 
-	// Actor Any part of the actor's name
+	// Actor Any part of `actor` or `actor_name`
 	Actor string `form:"actor,omitempty" json:"actor,omitzero"`
 
 	// HideLogins Leaves out accepted and refused sign-ins
-	HideLogins bool   `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
-	Action     string `form:"action,omitempty" json:"action,omitzero"`
-	Kind       string `form:"kind,omitempty" json:"kind,omitzero"`
-	Target     string `form:"target,omitempty" json:"target,omitzero"`
+	HideLogins bool `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
+
+	// Action The row's `action` or `change`
+	Action string `form:"action,omitempty" json:"action,omitzero"`
+	Kind   string `form:"kind,omitempty" json:"kind,omitzero"`
+
+	// Target The target's ID or name, or the name of the user, application or client that it belongs to
+	Target string `form:"target,omitempty" json:"target,omitzero"`
 
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
 	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
@@ -6931,14 +6947,18 @@ type ExportAuditParams struct {
 	// Until Latest time, in the same format as `since`
 	Until string `form:"until,omitempty" json:"until,omitzero"`
 
-	// Actor Any part of the actor's name
+	// Actor Any part of `actor` or `actor_name`
 	Actor string `form:"actor,omitempty" json:"actor,omitzero"`
 
 	// HideLogins Leaves out accepted and refused sign-ins
-	HideLogins bool   `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
-	Action     string `form:"action,omitempty" json:"action,omitzero"`
-	Kind       string `form:"kind,omitempty" json:"kind,omitzero"`
-	Target     string `form:"target,omitempty" json:"target,omitzero"`
+	HideLogins bool `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
+
+	// Action The row's `action` or `change`
+	Action string `form:"action,omitempty" json:"action,omitzero"`
+	Kind   string `form:"kind,omitempty" json:"kind,omitzero"`
+
+	// Target The target's ID or name, or the name of the user, application or client that it belongs to
+	Target string `form:"target,omitempty" json:"target,omitzero"`
 }
 
 // ReadAuditFeedParams defines parameters for ReadAuditFeed.
@@ -6958,14 +6978,18 @@ type ReadAuditFeedParams struct {
 	// Until Latest time, in the same format as `since`
 	Until string `form:"until,omitempty" json:"until,omitzero"`
 
-	// Actor Any part of the actor's name
+	// Actor Any part of `actor` or `actor_name`
 	Actor string `form:"actor,omitempty" json:"actor,omitzero"`
 
 	// HideLogins Leaves out accepted and refused sign-ins
-	HideLogins bool   `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
-	Action     string `form:"action,omitempty" json:"action,omitzero"`
-	Kind       string `form:"kind,omitempty" json:"kind,omitzero"`
-	Target     string `form:"target,omitempty" json:"target,omitzero"`
+	HideLogins bool `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
+
+	// Action The row's `action` or `change`
+	Action string `form:"action,omitempty" json:"action,omitzero"`
+	Kind   string `form:"kind,omitempty" json:"kind,omitzero"`
+
+	// Target The target's ID or name, or the name of the user, application or client that it belongs to
+	Target string `form:"target,omitempty" json:"target,omitzero"`
 }
 
 // ListBinParams defines parameters for ListBin.
@@ -7027,14 +7051,18 @@ type ReadClusterAuditFeedParams struct {
 	// Until Latest time, in the same format as `since`
 	Until string `form:"until,omitempty" json:"until,omitzero"`
 
-	// Actor Any part of the actor's name
+	// Actor Any part of `actor` or `actor_name`
 	Actor string `form:"actor,omitempty" json:"actor,omitzero"`
 
 	// HideLogins Leaves out accepted and refused sign-ins
-	HideLogins bool   `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
-	Action     string `form:"action,omitempty" json:"action,omitzero"`
-	Kind       string `form:"kind,omitempty" json:"kind,omitzero"`
-	Target     string `form:"target,omitempty" json:"target,omitzero"`
+	HideLogins bool `form:"hide_logins,omitempty" json:"hide_logins,omitzero"`
+
+	// Action The row's `action` or `change`
+	Action string `form:"action,omitempty" json:"action,omitzero"`
+	Kind   string `form:"kind,omitempty" json:"kind,omitzero"`
+
+	// Target The target's ID or name, or the name of the user, application or client that it belongs to
+	Target string `form:"target,omitempty" json:"target,omitzero"`
 }
 
 // ListAllExpiringParams defines parameters for ListAllExpiring.

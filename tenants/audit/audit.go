@@ -38,10 +38,20 @@ type Origin struct {
 	Request string // request ID
 	Method  string // HTTP method
 	Path    string
+
+	ActorName string // of an admin token or a client, which Actor names by its ID
+	Message   string // the caller's own words about the change, such as a commit
+
 	// Counted means that the caller's actions are counted by Events and get no row each. Clients, for
 	// example, revoke tokens very often.
 	Counted bool
 }
+
+// MessageHeader is the request header that gives Origin.Message, with at most MaxMessage bytes.
+const (
+	MessageHeader = "X-Keyraft-Message"
+	MaxMessage    = 1000
+)
 
 type originKey struct{}
 
@@ -75,20 +85,30 @@ const (
 
 // row is an audit entry before it is stored. The state machine adds the sequence number, time and hashes.
 type row struct {
-	Tenant  string         `json:"tenant,omitempty"`
-	Actor   string         `json:"actor"`
-	ActorID string         `json:"actor_id,omitempty"`
-	Client  string         `json:"client,omitempty"`
-	Address string         `json:"address,omitempty"`
-	Request string         `json:"request,omitempty"`
-	Action  string         `json:"action"`
-	Kind    string         `json:"kind"`
-	Target  string         `json:"target,omitempty"`
-	Count   int            `json:"count,omitempty"`
-	User    string         `json:"user,omitempty"` // name of the user whom the target belongs to
-	About   about          `json:"about,omitzero"`
-	Before  map[string]any `json:"before,omitempty"`
-	After   map[string]any `json:"after,omitempty"`
+	Tenant     string         `json:"tenant,omitempty"`
+	Actor      string         `json:"actor"`
+	ActorName  string         `json:"actor_name,omitempty"`
+	ActorID    string         `json:"actor_id,omitempty"`
+	Client     string         `json:"client,omitempty"`
+	Address    string         `json:"address,omitempty"`
+	Request    string         `json:"request,omitempty"`
+	Action     string         `json:"action"`
+	Change     string         `json:"change,omitempty"` // create, update or delete, if Action is a closer word for that
+	Kind       string         `json:"kind"`
+	Target     string         `json:"target,omitempty"`
+	TargetName string         `json:"target_name,omitempty"` // if Target is an ID
+	Count      int            `json:"count,omitempty"`
+	User       string         `json:"user,omitempty"` // name of the user whom the target belongs to
+	Message    string         `json:"message,omitempty"`
+	About      about          `json:"about,omitzero"`
+	Before     map[string]any `json:"before,omitempty"`
+	After      map[string]any `json:"after,omitempty"`
+}
+
+func (r *row) setOrigin(o Origin) {
+	r.Tenant = cmp.Or(r.Tenant, o.Tenant)
+	r.Actor, r.ActorName, r.ActorID, r.Client = o.Actor, o.ActorName, o.ActorID, o.Client
+	r.Address, r.Request, r.Message = o.Address, o.Request, o.Message
 }
 
 const (
@@ -103,6 +123,8 @@ const (
 func (r *row) encodeLine() []byte {
 	r.Actor = cmp.Or(r.Actor, Anonymous)
 	r.Actor = truncateString(r.Actor)
+	r.ActorName = truncateString(r.ActorName)
+	r.TargetName = truncateString(r.TargetName)
 	r.Client = truncateString(r.Client)
 	r.Target = truncateString(r.Target)
 	r.Address = truncateString(r.Address)
@@ -197,14 +219,9 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 	}
 	v := view()
 	r := describeCommand(v, c)
-	r.Tenant = cmp.Or(r.Tenant, origin.Tenant)
-	r.Actor = origin.Actor
-	r.ActorID = origin.ActorID
-	r.Client = origin.Client
+	r.setOrigin(origin)
 	r.User = affectedUser(v, c, r.Tenant)
 	r.About = aboutCommand(v, c)
-	r.Address = origin.Address
-	r.Request = origin.Request
 	chain := chainOf(r.Tenant)
 	if t := v.Tenant(chain); t.GetDeletion() != nil { // the tenant's own log is deleted with the tenant
 		chain = state.GlobalTenant
@@ -245,10 +262,8 @@ func RecordAction(ctx context.Context, propose command.Propose, action, kind, ta
 	if !ok {
 		origin.Actor = Server
 	}
-	r := row{
-		Tenant: origin.Tenant, Actor: origin.Actor, ActorID: origin.ActorID, Client: origin.Client,
-		Address: origin.Address, Request: origin.Request, Action: action, Kind: kind, Target: target,
-	}
+	r := row{Action: action, Kind: kind, Target: target}
+	r.setOrigin(origin)
 	plain := command.WithoutKey(context.WithValue(ctx, originKey{}, nil)) // do not audit the audit row itself
 	result, err := propose(plain, &command.AppendAudit{Tenant: chainOf(origin.Tenant), Rows: [][]byte{r.encodeLine()}})
 	if err != nil {

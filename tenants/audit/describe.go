@@ -65,6 +65,13 @@ func describeCommand(v *state.View, c command.Command) row {
 		r.Kind = stringField(record, "target_kind")
 	}
 
+	if name := nameOfTarget(v, c, record, before); name != r.Target {
+		r.TargetName = name
+	}
+	if verb := closerVerb(c, before); verb != "" {
+		r.Action, r.Change = verb, r.Action
+	}
+
 	if action != "delete" {
 		r.After = redactedFields(record)
 		markReplacedSecrets(r.After, before, record)
@@ -101,6 +108,8 @@ func describeBinChange(v *state.View, action, tenant, kind, id string) row {
 	r := row{Tenant: tenant, Action: action, Kind: strings.ReplaceAll(kind, "-", " "), Target: id}
 	if e, _ := v.BinEntry(tenant, kind, id); e.GetUser() != nil {
 		r.Target = e.GetName()
+	} else if e.GetName() != id {
+		r.TargetName = e.GetName()
 	}
 	return r
 }

@@ -2,8 +2,10 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -12,7 +14,7 @@ type Filter struct {
 	Since, Until int64  // Unix milliseconds, both inclusive
 	Actor        string // any part of the name, or the whole ID or client
 	Action, Kind string
-	Target       string // or the user whom the target belongs to
+	Target       string // or its name, or whom it belongs to
 	HideLogins   bool
 }
 
@@ -21,6 +23,24 @@ type facts struct {
 	Time                                      float64
 	Actor, Action, Kind, Target, Client, User string
 	ActorID                                   string `json:"actor_id"`
+
+	ActorName  string `json:"actor_name"`
+	TargetName string `json:"target_name"`
+	Change     string
+	About      about
+}
+
+// actors returns the text in which Filter.Actor may be any part.
+func (f *facts) actors() string {
+	if f.ActorName == "" {
+		return f.Actor
+	}
+	return f.Actor + "\n" + f.ActorName
+}
+
+// targets returns the texts of which Filter.Target must be one. The index has room for no more than three.
+func (f *facts) targets() []string {
+	return []string{f.Target, f.TargetName, cmp.Or(f.User, f.About.ApplicationName, f.About.ClientID)}
 }
 
 func factsOf(line []byte) (f facts) {
@@ -67,9 +87,9 @@ func (f Filter) matches(row facts) bool {
 		return false
 	}
 	is := func(want, have string) bool { return want == "" || want == have }
-	byActor := strings.Contains(row.Actor, f.Actor) || f.Actor == row.ActorID || f.Actor == row.Client
-	byAction := is(f.Action, row.Action) && is(f.Kind, row.Kind)
-	byTarget := is(f.Target, row.Target) || f.Target == row.User
+	byActor := strings.Contains(row.actors(), f.Actor) || f.Actor == row.ActorID || f.Actor == row.Client
+	byAction := (is(f.Action, row.Action) || f.Action == row.Change) && is(f.Kind, row.Kind)
+	byTarget := f.Target == "" || slices.Contains(row.targets(), f.Target)
 	return byActor && byAction && byTarget
 }
 

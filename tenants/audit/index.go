@@ -18,7 +18,7 @@ import (
 const (
 	termAction  = "a" // followed by a hash, like the next three
 	termKind    = "k"
-	termTarget  = "t" // the target or its user
+	termTarget  = "t" // see facts.targets
 	termActorID = "i" // the actor's ID or client
 	termActor   = "n" // followed by the name, because a filter may give any part of it; without one: any name
 	termNoLogin = "o"
@@ -95,6 +95,7 @@ func (x *Indexer) indexTenant(ctx context.Context, v *state.View, tenant string)
 type postings map[string][]uint32
 
 func (p postings) addHashed(row uint32, letter string, values ...string) {
+	slices.Sort(values)
 	for _, value := range slices.Compact(values) {
 		if value != "" {
 			term := hashedTerm(letter, value)
@@ -111,11 +112,11 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 	earliest, latest := int64(math.MaxInt64), int64(0)
 	err := v.AuditRows(tenant, first, last, func(seq uint64, line []byte) bool {
 		f, row := factsOf(line), uint32(seq-first)
-		terms.addHashed(row, termAction, f.Action)
+		terms.addHashed(row, termAction, f.Action, f.Change)
 		terms.addHashed(row, termKind, f.Kind)
-		terms.addHashed(row, termTarget, f.Target, f.User)
+		terms.addHashed(row, termTarget, f.targets()...)
 		terms.addHashed(row, termActorID, f.ActorID, f.Client)
-		actors[f.Actor] = append(actors[f.Actor], row)
+		actors[f.actors()] = append(actors[f.actors()], row)
 		if !f.isLogin() {
 			terms[termNoLogin] = append(terms[termNoLogin], row)
 		}
@@ -136,7 +137,7 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 	return c, err
 }
 
-// addActors adds the actors' names while they fit into the command. The hashed terms take at most 100 KiB.
+// addActors adds the actors' names while they fit into the command. The hashed terms take at most 115 KiB.
 func addActors(c *command.IndexAudit, actors postings) {
 	const reserve, framing = 8 << 10, 3
 	room := command.MaxCommand - reserve - proto.Size(c)

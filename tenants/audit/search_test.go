@@ -55,10 +55,11 @@ func (n *logNode) write(tenant string, count int) {
 	for at := range rows {
 		n.written++
 		i := n.written
-		rows[at], _ = json.Marshal(map[string]string{
+		rows[at], _ = json.Marshal(map[string]any{
 			"actor": fmt.Sprint("user <ä>", i%301, "."), "actor_id": fmt.Sprint("id", i%301), "client": fmt.Sprint("c", i%97),
 			"action": []string{"create", "update"}[i%2], "kind": []string{"client", "login", "login by NTLM"}[i%3],
 			"target": fmt.Sprint("t", i%500), "user": fmt.Sprint("t", i%499),
+			"actor_name": fmt.Sprint("ops-", i%89), "target_name": fmt.Sprint("t", i%487), "change": []string{"", "delete"}[i%5/4],
 		})
 	}
 	for part := range slices.Chunk(rows, 100) {
@@ -122,7 +123,7 @@ func TestTheIndexNeverChangesAResult(t *testing.T) {
 	target, start := audit.Filter{Target: "t7"}, n.Now().UnixMilli()
 	filters := []audit.Filter{
 		{}, target, {Actor: "<ä>30"}, {Actor: "id5"}, {Actor: "c9", Action: "update"}, {Kind: "login", Target: "t8"},
-		{HideLogins: true}, {Since: start + 11_000, Until: start + 21_000},
+		{Actor: "ops-8"}, {Action: "delete"}, {HideLogins: true}, {Since: start + 11_000, Until: start + 21_000},
 	}
 
 	n.write("acme", 2200)
@@ -171,7 +172,8 @@ func TestABlockOfLongAndDifferentNamesFitsOneCommand(t *testing.T) {
 	t.Parallel()
 	n := newLogNode(t)
 	for i := range state.AuditBlockRows {
-		const form = `{"actor":"%0250[1]d","actor_id":"i%[1]d","client":"c%[1]d","action":"%[1]d","kind":"%[1]d","target":"t%[1]d","user":"%[1]d"}`
+		const form = `{"actor":"%0250[1]d","actor_id":"i%[1]d","client":"c%[1]d","action":"%[1]d","kind":"%[1]d","target":"t%[1]d",` +
+			`"user":"%[1]d","target_name":"n%[1]d","change":"update"}`
 		n.MustPropose(t, &command.AppendAudit{Tenant: "acme", Rows: [][]byte{fmt.Appendf(nil, form, i)}})
 	}
 	n.indexer.Propose = func(ctx context.Context, c command.Command) (command.Result, error) {

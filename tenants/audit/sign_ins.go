@@ -30,6 +30,8 @@ type SignIn struct {
 	Target  string // the username, as in the rows about refused sign-ins
 	Address string
 	Via     string // browser, password, kerberos or portal
+
+	ActorName string
 }
 
 // SignInOf describes a sign-in of the user.
@@ -43,7 +45,7 @@ func SignInOf(user *state.User, address, via string) SignIn {
 func (s *SignIn) toRow() row {
 	return row{
 		Tenant: s.Tenant, Actor: s.Actor, ActorID: s.ActorID, Address: s.Address, Action: "accept", Kind: KindLogin, Target: s.Target,
-		After: map[string]any{"via": s.Via},
+		ActorName: s.ActorName, After: map[string]any{"via": s.Via},
 	}
 }
 

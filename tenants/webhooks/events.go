@@ -60,13 +60,15 @@ func eventOf(tenant string, seq uint64, line []byte) *event {
 	var row struct {
 		Time         float64
 		Kind, Action string
+		Change       string // whoever listens for deletions must hear of a purge too
 	}
 	_ = json.Unmarshal(line, &row) // a damaged row fails when it is sent, and the error then names it
 	word := func(text string) string {
 		return cmp.Or(strings.Trim(notInType.ReplaceAllString(strings.ToLower(text), "_"), "_"), "other")
 	}
 	at := time.UnixMilli(int64(math.Round(row.Time * 1000))).UTC()
-	return &event{Type: word(row.Kind) + "." + word(row.Action), Time: at, Tenant: tenant, Data: line, first: seq, last: seq}
+	eventType := word(row.Kind) + "." + word(cmp.Or(row.Change, row.Action))
+	return &event{Type: eventType, Time: at, Tenant: tenant, Data: line, first: seq, last: seq}
 }
 
 // missedBefore returns the event that stands for the expired rows from first up to the oldest one that is left.

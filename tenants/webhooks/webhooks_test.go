@@ -72,8 +72,9 @@ func TestSecretsHaveTheFormOfStandardWebhooks(t *testing.T) {
 
 func TestTypeIsKindAndAction(t *testing.T) {
 	for line, want := range map[string]string{
-		`{"kind":"application key","action":"create"}`:        "application_key.create",
-		`{"kind":"/admin/v1/cluster/leader","action":"POST"}`: "admin_v1_cluster_leader.post",
+		`{"kind":"application key","action":"create"}`:         "application_key.create",
+		`{"kind":"/admin/v1/cluster/leader","action":"POST"}`:  "admin_v1_cluster_leader.post",
+		`{"kind":"client","action":"purge","change":"delete"}`: "client.delete",
 		`damaged`: "other.other",
 	} {
 		assert.Equal(t, want, eventOf("default", 1, []byte(line)).Type)

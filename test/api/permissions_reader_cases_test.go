@@ -86,6 +86,47 @@ func TestAReaderCannotFindTheCredentialInAWebhooksURL(t *testing.T) {
 	assert.Contains(t, s.Expect(400, "POST", path, object{"name": "copy", "url": hidden}).Body, "give the whole URL")
 }
 
+func TestAReadersDryRunWritesNowhereAndGivesNoSecretAway(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const stored = "the-secret-of-another-server"
+	var isWatching atomic.Bool
+	startServer := func(maySeeSecret bool) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if _, password, _ := r.BasicAuth(); isWatching.Load() {
+				assert.Equal(t, "GET", r.Method, r.URL.Path)
+				assert.True(t, maySeeSecret || !strings.Contains(password+r.Header.Get("Authorization"), stored), r.URL.Path)
+			}
+			w.WriteHeader(http.StatusNotFound)
+		}))
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	ours, hers := startServer(true), startServer(false)
+	endpoints := func(at string) object {
+		return object{"token_endpoint": at + "/token", "registration_endpoint": at + "/register", "introspection_endpoint": at + "/introspect"}
+	}
+	s.create("key-managers", object{
+		"name": "corp", "type": "oidc", "issuer": ours, "endpoints": endpoints(ours), "certificates": object{"kind": "jwks", "value": ours + "/jwks"},
+		"connection": object{"client_id": "keyraft", "client_secret": stored},
+	})
+	s.create("trusted-issuers", object{"name": "ci", "issuer": ours + "/ci", "jwks_uri": ours + "/keys", "bearer_token": stored})
+	s.create("identity-providers", object{"name": "staff", "issuer": ours + "/staff", "client_id": "keyraft", "client_secret": stored})
+	app := apps + "/" + s.Expect(201, "POST", apps, object{"name": "Shop"}).Field("id")
+
+	reader := s.createReadOnlyToken()
+	inDryRun := "?dry_run_id=" + reader.Expect(201, "POST", "/admin/v1/dry-runs", nil).Field("id")
+	isWatching.Store(true)
+	reader.Expect(201, "POST", app+"/keys"+inDryRun, keyRequest("corp", "PRODUCTION"))
+	reader.Expect(201, "POST", app+"/map-keys"+inDryRun,
+		object{"key_manager": "corp", "key_type": "SANDBOX", "consumer_key": "shop", "consumer_secret": "a guess"})
+	reader.Expect(201, "POST", "/admin/v1/webhooks"+inDryRun, object{"name": "mine", "url": hers})
+	reader.Expect(400, "PATCH", "/admin/v1/key-managers/corp"+inDryRun, object{"endpoints": endpoints(hers)})
+	reader.Expect(400, "PATCH", "/admin/v1/trusted-issuers/ci"+inDryRun, object{"jwks_uri": hers + "/keys"})
+	reader.Expect(400, "PATCH", "/admin/v1/identity-providers/staff"+inDryRun, object{"issuer": hers})
+	reader.Expect(204, "DELETE", app+inDryRun, nil)
+}
+
 func TestAReadersDryRunShowsNoKeyOfTheGateways(t *testing.T) {
 	t.Parallel()
 	reader := newFixture(t).createReadOnlyToken()

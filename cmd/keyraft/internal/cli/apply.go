@@ -24,6 +24,7 @@ type applyFlags struct {
 	apply.Options
 	paths, variables, variableFiles []string
 	dryRun                          bool
+	message                         string
 }
 
 // newApplyCommand builds "keyraft apply", which makes the cluster's configuration equal to YAML files.
@@ -55,6 +56,7 @@ finds differences. docs/operate/apply.md explains owners and secrets.`,
 	f.StringArrayVarP(&flags.paths, "file", "f", nil, "a folder, a file, or - for standard input; may be repeated")
 	f.StringArrayVar(&flags.variables, "var", nil, "NAME=VALUE for ${NAME} in the files; it wins over --var-file; may be repeated")
 	f.StringArrayVar(&flags.variableFiles, "var-file", nil, "a file with NAME=VALUE in each line; a later one wins; may be repeated")
+	f.StringVar(&flags.message, "message", "", "text that the audit log shows with each change, such as a commit")
 	f.BoolVar(&flags.dryRun, "dry-run", false, "only check and show the plan; the exit code is 3 if it has changes")
 	f.BoolVar(&flags.Prune, "prune", false, "delete the objects that this folder owns and no longer describes")
 	f.BoolVar(&flags.TakeOver, "take-over", false, "take over described objects from another folder, or hand them to the user that they name")
@@ -65,6 +67,9 @@ finds differences. docs/operate/apply.md explains owners and secrets.`,
 func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 	if len(flags.paths) == 0 {
 		return usage.Errorf("-f is missing; name a folder of YAML files")
+	}
+	if err := api.setMessage(flags.message); err != nil {
+		return err
 	}
 
 	variables, err := flags.readVariables()

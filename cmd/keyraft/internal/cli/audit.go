@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/url"
 	"os"
+	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -25,10 +29,10 @@ func newAuditCommand(c console, dial dialer) *cobra.Command {
 var auditFilters = []struct{ name, help string }{
 	{"since", "earliest time, as Unix seconds or as 2026-12-19T08:00:00Z"},
 	{"until", "latest time, in the same format as --since"},
-	{"actor", "any part of the actor's name, or a user's ID, or the client that a user has used"},
-	{"action", "create, update, delete, refuse, lock …"},
+	{"actor", "any part of the name of a user, a client or an admin token, or a user's ID, or the client that a user has used"},
+	{"action", "create, update, delete, approve, purge, refuse, lock …"},
 	{"kind", "kind of target: client, user, key manager …"},
-	{"target", "name or id of the target"},
+	{"target", "name or id of the target, or of whom it belongs to"},
 }
 
 func addAuditFilters(cmd *cobra.Command) {
@@ -60,15 +64,62 @@ func newAuditListCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft audit list --limit 20\n  keyraft audit list --kind client --target orders",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			return api.printList(cmd.Context(), withAuditFilters(cmd, admin.ListAudit(nil).Request), limit, []column{
-				{"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil},
-				{"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil},
-			}, "no matching entries")
+			rows, err := api.list(cmd.Context(), withAuditFilters(cmd, admin.ListAudit(nil).Request), limit)
+			if err != nil {
+				return err
+			}
+			return api.printAuditRows(rows)
 		}),
 	}
 	addAuditFilters(cmd)
 	cmd.Flags().IntVar(&limit, "limit", 100, "maximum number of entries to show (0: all)")
 	return cmd
+}
+
+// printAuditRows prints rows as they are stored, or as a table that has the names beside the IDs.
+func (a *api) printAuditRows(rows []json.RawMessage) error {
+	if a.out.json {
+		return a.out.printTable(rows, nil, "")
+	}
+
+	named := func(id, name string) string {
+		if name == "" {
+			return id
+		}
+		return id + " (" + name + ")"
+	}
+	for i, line := range rows {
+		var row admin.AuditRow
+		if err := json.Unmarshal(line, &row); err != nil {
+			return fmt.Errorf("the response contains an item that is no audit row: %w", err)
+		}
+
+		row.Actor = named(row.Actor, row.ActorName)
+		row.Target = named(row.Target, row.TargetName)
+		if row.Kind != "application" {
+			row.User = cmp.Or(row.User, row.About.ApplicationName, row.About.ClientID)
+		}
+		shown, err := json.Marshal(row)
+		if err != nil {
+			return err
+		}
+		rows[i] = shown
+	}
+
+	return a.out.printTable(rows, []column{
+		{"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil},
+		{"TARGET", "target", nil}, {"FROM", "address", nil}, {"FOR", "user", nil}, {"COUNT", "count", nil}, {"MESSAGE", "message", nil},
+	}, "no matching entries")
+}
+
+// setMessage makes the command's changes carry a message. A commit's may have several lines, which a header cannot.
+func (a *api) setMessage(text string) error {
+	isBlank := func(c rune) bool { return unicode.IsSpace(c) || unicode.IsControl(c) }
+	a.message = strings.Join(strings.FieldsFunc(text, isBlank), " ")
+	if len(a.message) > audit.MaxMessage {
+		return usage.Errorf("--message has more than %d bytes; give only a commit's hash and subject", audit.MaxMessage)
+	}
+	return nil
 }
 
 func newAuditExportCommand(c console, dial dialer) *cobra.Command {

@@ -28,6 +28,7 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 const (
@@ -70,6 +71,7 @@ type api struct {
 	edits           []listEdit   // how the command's update changes stored lists
 	dryRun          string       // if set, all requests go to the dry run with this ID
 	isDryRunLost    *atomic.Bool // set once a request has not reached the dry run's node, or has got no answer
+	message         string       // if set, the audit log shows it with each change
 }
 
 // secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
@@ -384,6 +386,9 @@ func (a *api) newRequest(ctx context.Context, r request, body io.Reader) (*http.
 	}
 	req.Header.Set("Accept", "application/json, application/problem+json")
 	req.Header.Set("User-Agent", "keyraft/"+a.io.readVersion().Version)
+	if a.message != "" {
+		req.Header.Set(audit.MessageHeader, a.message)
+	}
 	switch {
 	case r.authorize != nil:
 		r.authorize(req)
