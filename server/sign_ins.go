@@ -37,5 +37,7 @@ func (s *Services) acceptTicket(ctx context.Context, v *state.View, tenant, real
 
 // auditTokenSignIn audits that somebody has signed in to a tenant's portal with an admin token.
 func (s *Services) auditTokenSignIn(tenant string, token *state.AdminToken, address string) {
-	s.Events.QueueSignIn(audit.SignIn{Tenant: tenant, Actor: "token " + token.GetId(), ActorName: token.GetName(), Address: address, Via: "portal"})
+	s.Events.QueueSignIn(audit.SignIn{
+		Tenant: tenant, Actor: "token " + token.GetId(), ActorName: token.GetName(), Address: address, Via: "portal",
+	})
 }

@@ -34,7 +34,8 @@ func TestTheAuditLogSaysWhoApprovedWhom(t *testing.T) {
 	dev := s.createDeveloper()
 	ask := func(name string) string {
 		app := strings.TrimPrefix(dev.createApp(name), apps+"/")
-		return "/admin/v1/subscriptions/" + dev.Expect(201, "POST", "/devportal/v1/subscriptions", object{"api": "orders", "application": app}).Field("id")
+		request := dev.Expect(201, "POST", "/devportal/v1/subscriptions", object{"api": "orders", "application": app})
+		return "/admin/v1/subscriptions/" + request.Field("id")
 	}
 
 	shop := ask("Shop")

@@ -104,11 +104,12 @@ func TestAReadersDryRunWritesNowhereAndGivesNoSecretAway(t *testing.T) {
 	}
 	ours, hers := startServer(true), startServer(false)
 	endpoints := func(at string) object {
-		return object{"token_endpoint": at + "/token", "registration_endpoint": at + "/register", "introspection_endpoint": at + "/introspect"}
+		return object{"token": at + "/token", "register": at + "/register", "introspect": at + "/introspect"}
 	}
 	s.create("key-managers", object{
-		"name": "corp", "type": "oidc", "issuer": ours, "endpoints": endpoints(ours), "certificates": object{"kind": "jwks", "value": ours + "/jwks"},
-		"connection": object{"client_id": "keyraft", "client_secret": stored},
+		"name": "corp", "type": "oidc", "issuer": ours, "endpoints": endpoints(ours),
+		"certificates": object{"kind": "jwks", "value": ours + "/jwks"},
+		"connection":   object{"client_id": "keyraft", "client_secret": stored},
 	})
 	s.create("trusted-issuers", object{"name": "ci", "issuer": ours + "/ci", "jwks_uri": ours + "/keys", "bearer_token": stored})
 	s.create("identity-providers", object{"name": "staff", "issuer": ours + "/staff", "client_id": "keyraft", "client_secret": stored})
