@@ -98,7 +98,7 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 	secret := m.imported
 	if secret == (Secret{}) {
 		b := m.bytes("client secret")
-		secret.Text = base64.RawURLEncoding.EncodeToString(b[:])
+		secret.Text = seal.EncodeRandom(b[:])
 	}
 	digest := secret.digest()
 	name := m.bytes("client secret id")

@@ -101,7 +101,7 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 		return nil, err
 	}
 	name, secret := m.bytes("initial access token id"), m.bytes("initial access token")
-	id := base64.RawURLEncoding.EncodeToString(name[:12])
+	id := seal.EncodeRandom(name[:12])
 	token := initialPrefix + id + "." + base64.RawURLEncoding.EncodeToString(secret[:])
 	hash := seal.Hash(m.hash, []byte(token))
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,14 +77,14 @@ func (u *Users) newUserID(ctx context.Context) (string, error) {
 		return randomID(), err
 	}
 	sum := sha256.Sum256(append([]byte("user\x00"), seed...))
-	return base64.RawURLEncoding.EncodeToString(sum[:16]), err
+	return seal.EncodeRandom(sum[:16]), err
 }
 
 // randomID returns 128 random bits in base64url.
 func randomID() string {
 	var id [16]byte
 	rand.Read(id[:]) // never fails: crypto/rand ends the process instead
-	return base64.RawURLEncoding.EncodeToString(id[:])
+	return seal.EncodeRandom(id[:])
 }
 
 // Profile is a user as the admin API reads and writes it. Nil and omitted fields use the defaults. Password

@@ -41,7 +41,7 @@ func NewRefreshTokens(shared *ClusterKeys) *RefreshTokens { return &RefreshToken
 func NewGrantID() string {
 	var id [familySize]byte
 	rand.Read(id[:]) // never fails: crypto/rand ends the process instead
-	return base64.RawURLEncoding.EncodeToString(id[:])
+	return seal.EncodeRandom(id[:])
 }
 
 // AppendToken appends a new refresh token to dst and also returns the hash to store. family identifies the

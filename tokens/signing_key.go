@@ -11,6 +11,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -35,13 +36,9 @@ func GenerateRSAKey(bits int) (*rsa.PrivateKey, error) { return rsa.GenerateKey(
 type RSAKeySource func(bits int) (*rsa.PrivateKey, error)
 
 func newSigningKey(ring *seal.Keyring, tenant, alg string, rsaKeys RSAKeySource) (*state.SigningKey, error) {
-	private, err := generateKey(alg, rsaKeys)
+	private, kid, err := generateNamedKey(alg, rsaKeys)
 	if err != nil {
 		return nil, fmt.Errorf("generate a signing key for %s: %w", alg, err)
-	}
-	kid, err := verify.Thumbprint(private.Public())
-	if err != nil {
-		return nil, err
 	}
 	public, err := x509.MarshalPKIXPublicKey(private.Public())
 	if err != nil {
@@ -63,6 +60,19 @@ func newSigningKey(ring *seal.Keyring, tenant, alg string, rsaKeys RSAKeySource)
 // and algorithm. The tenant is prefixed with its length, so that labels cannot collide.
 func signingKeyLabel(tenant, kid, alg string) string {
 	return fmt.Sprintf("signing-key/%d:%s/%s/%s", len(tenant), tenant, alg, kid)
+}
+
+// generateNamedKey returns a key with its kid. That is its thumbprint, so only another key avoids one that begins with a dash.
+func generateNamedKey(alg string, rsaKeys RSAKeySource) (private crypto.Signer, kid string, err error) {
+	for range 8 { // rsaKeys may have only one
+		if private, err = generateKey(alg, rsaKeys); err != nil {
+			return nil, "", err
+		}
+		if kid, err = verify.Thumbprint(private.Public()); !strings.HasPrefix(kid, "-") {
+			break
+		}
+	}
+	return private, kid, err
 }
 
 func generateKey(alg string, rsaKeys RSAKeySource) (crypto.Signer, error) {

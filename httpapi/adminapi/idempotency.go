@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/base64"
 
 	"github.com/valyala/fasthttp"
 
@@ -47,7 +46,7 @@ func (a *api) deriveSecret(ctx context.Context, v *state.View, use string) (hash
 		mac := hmac.New(sha256.New, key[:])
 		mac.Write([]byte("keyraft admin " + use + "\x00"))
 		mac.Write(seed)
-		secret = seal.Secret(base64.RawURLEncoding.EncodeToString(mac.Sum(nil)))
+		secret = seal.Secret(seal.EncodeRandom(mac.Sum(nil)))
 	}
 	return hashedSecret{secret, seal.Hash(key, []byte(secret.Reveal()))}, nil
 }

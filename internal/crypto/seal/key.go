@@ -66,7 +66,17 @@ type Secret string
 // NewSecret returns a secret of 256 random bits in base64url: 43 characters.
 func NewSecret() Secret {
 	k := GenerateKey()
-	return Secret(base64.RawURLEncoding.EncodeToString(k[:]))
+	return Secret(EncodeRandom(k[:]))
+}
+
+// EncodeRandom returns random bytes in base64url, for a new ID or secret. It changes one bit if the text would begin with a dash,
+// which programs take for the start of a flag.
+func EncodeRandom(random []byte) string {
+	text := base64.RawURLEncoding.EncodeToString(random)
+	if text[0] == '-' {
+		return "e" + text[1:]
+	}
+	return text
 }
 
 // Reveal returns the secret's text. Call it only to hand the secret to its owner.
