@@ -129,6 +129,10 @@ func (n *Node) initIdentity(ctx context.Context) error {
 
 func (n *Node) openStores(salvage bool) error {
 	n.folder.latch = storage.NewLatch(n.haltForStore)
+	n.folder.latch.OnPause = func(what string, took time.Duration) {
+		n.log.Warn("this process was paused during a disk write, as by a hypervisor, a CPU limit or SIGSTOP; the disk has not failed",
+			"write", what, "took", took)
+	}
 	logs := logstore.Options{
 		Latch: n.folder.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
 		Observe: n.observeDisk,

@@ -15,6 +15,9 @@ var ErrBroken = errors.New("the disk of this node failed, so the node stops; che
 // permanently. All stores that share it then reject every call. An fsync is never retried, because the kernel
 // may have dropped the unwritten pages. It is safe for concurrent use.
 type Latch struct {
+	// OnPause, if set, is told of a write that has outlasted its limit only because the whole process stood still.
+	OnPause func(what string, took time.Duration)
+
 	once  sync.Once
 	done  chan struct{}
 	err   atomic.Pointer[latchError]
@@ -61,13 +64,37 @@ func (l *Latch) Write(what string, limit time.Duration, write func() error) erro
 		return err
 	}
 	if limit > 0 {
-		watch := time.AfterFunc(limit, func() {
-			_ = l.Trip(fmt.Errorf("%s has not returned after %v", what, limit))
-		})
-		defer watch.Stop()
+		defer l.watch(what, limit)()
 	}
 	if err := write(); err != nil {
 		return l.Trip(fmt.Errorf("%s: %w", what, err))
 	}
 	return l.Err()
+}
+
+// stallSteps is the number of waits into which a limit is cut. A pause of the process, as by a hypervisor, uses up only one of them,
+// however long it is, and so is not taken for a disk that hangs.
+const stallSteps = 10
+
+// watch trips the latch unless stop is called within limit.
+func (l *Latch) watch(what string, limit time.Duration) (stop func()) {
+	start, returned := time.Now(), make(chan struct{})
+	first := time.AfterFunc(limit/stallSteps, func() {
+		for range stallSteps - 1 {
+			select {
+			case <-returned:
+				return
+			case <-time.After(limit / stallSteps):
+			}
+		}
+		_ = l.Trip(fmt.Errorf("%s has not returned after %v", what, limit))
+	})
+
+	return func() {
+		first.Stop()
+		close(returned)
+		if took := time.Since(start); took > limit && l.OnPause != nil && l.Err() == nil {
+			l.OnPause(what, took)
+		}
+	}
 }
