@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"io"
 	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,28 @@ func TestConnectionsAreBounded(t *testing.T) {
 		assert.LessOrEqual(t, len(got), 1, "responses on the third connection")
 		if len(got) == 1 {
 			assert.Equal(t, 429, got[0].status)
+		}
+	})
+	t.Run("only while they are open", func(t *testing.T) {
+		t.Parallel()
+		s := start(t, httpapi.Config{Limits: httpapi.Limits{PerIP: 1}})
+		for range 3 {
+			testwait.Until(t, "a place for the next connection", func() bool {
+				got := sendRaw(t, s.addr, rawRequest("GET /plain HTTP/1.1", "Host: a", "Connection: close", "", ""), 0)
+				return len(got) == 1 && got[0].status == 200
+			})
+		}
+	})
+	t.Run("but not from a trusted proxy", func(t *testing.T) {
+		t.Parallel()
+		s := start(t, httpapi.Config{Limits: httpapi.Limits{PerIP: 2}, Proxies: httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")}})
+		for range 5 {
+			conn, status := dial(t, s.addr), make([]byte, len("HTTP/1.1 200"))
+			_, err := io.WriteString(conn, plain)
+			require.NoError(t, err)
+			_, err = io.ReadFull(conn, status)
+			require.NoError(t, err)
+			assert.Equal(t, "HTTP/1.1 200", string(status))
 		}
 	})
 	t.Run("in requests", func(t *testing.T) {

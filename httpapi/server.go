@@ -39,7 +39,7 @@ type Limits struct {
 	IdleTimeout    time.Duration // between two requests; 90 s
 	RequestTimeout time.Duration // default deadline of Context; 10 s
 	Connections    int           // open at once; 65 536
-	PerIP          int           // concurrent connections per address; 32 768
+	PerIP          int           // concurrent connections per address, except those of Config.Proxies; 32 768
 	PerConnection  int           // requests until a connection is closed; 1 000 000
 }
 
@@ -226,7 +226,6 @@ func (s *Server) newHTTPServer() *fasthttp.Server {
 		WriteTimeout:                 s.limits.WriteTimeout,
 		IdleTimeout:                  s.limits.IdleTimeout,
 		Concurrency:                  s.limits.Connections,
-		MaxConnsPerIP:                s.limits.PerIP,
 		MaxRequestsPerConn:           s.limits.PerConnection,
 		DisablePreParseMultipartForm: true,
 		NoDefaultServerHeader:        true,
@@ -245,7 +244,7 @@ func (s *Server) Serve(ln net.Listener) error {
 		return err
 	}
 	defer stopAdmission()
-	ln = lazyListener{listen.Until(s.polls, ln)}
+	ln = s.limitAddresses(lazyListener{listen.Until(s.polls, ln)})
 	if s.cfg.TLS != nil {
 		conf := s.cfg.TLS.Clone()
 		conf.MinVersion = max(conf.MinVersion, tls.VersionTLS12)

@@ -114,12 +114,12 @@ func (a *api) handleIntrospect(c *fasthttp.RequestCtx, v *state.View, m *state.K
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, introspectionOf(claims))
 }
 
-// handleRefresh handles POST /gateway/v1/key-managers/refresh, which a gateway calls for an unknown kid. It
+// handleRefresh handles POST /gateway/v1/key-managers/refresh, which a gateway calls after a failed signature. It
 // fetches the key manager's keys and returns an event with its current state.
 func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManager, _ httpapi.Values) error {
 	if a.Refresh != nil {
 		if latest, err := a.refreshKeys(httpapi.Context(c), m); err != nil {
-			a.Log.Warn("refreshing a key manager's keys for an unknown kid failed", "tenant", m.GetTenant(), "key_manager", m.GetName(), "error", err)
+			a.Log.Warn("refreshing a key manager's keys for a gateway failed", "tenant", m.GetTenant(), "key_manager", m.GetName(), "error", err)
 		} else {
 			v = latest
 		}
