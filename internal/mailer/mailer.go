@@ -68,6 +68,7 @@ type Mailer struct {
 	cfg  Config
 	host string
 	from *netmail.Address
+	name string // of this side, for EHLO
 	tls  *tls.Config
 
 	direct, background chan struct{} // one element for each open connection
@@ -99,7 +100,7 @@ func New(cfg Config) (*Mailer, error) {
 	}
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	m := &Mailer{
-		cfg: cfg, host: host, from: from, tls: &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12},
+		cfg: cfg, host: host, from: from, name: findFullName(from), tls: &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12},
 		direct: make(chan struct{}, maxConnections), background: make(chan struct{}, maxConnections),
 		queue: make(chan Message, MaxQueued), byTenant: map[string]int{},
 		draining: make(chan struct{}), emptied: make(chan struct{}, 1),
@@ -122,6 +123,15 @@ func New(cfg Config) (*Mailer, error) {
 		}
 	}
 	return m, nil
+}
+
+// findFullName returns the fully qualified name that EHLO needs (RFC 5321 §4.1.4). Most machines and all pods know only a short
+// one, which strict servers refuse, so the sender's domain stands in.
+func findFullName(from *netmail.Address) string {
+	if name, err := os.Hostname(); err == nil && strings.Contains(name, ".") {
+		return name
+	}
+	return from.Address[strings.LastIndexByte(from.Address, '@')+1:]
 }
 
 func (m *Mailer) readPassword() (string, error) {
@@ -212,7 +222,7 @@ func (m *Mailer) newClient(ctx context.Context) (*mail.Client, error) {
 		policy = mail.NoTLS // this policy is only about STARTTLS
 	}
 	options := []mail.Option{
-		mail.WithTLSPolicy(policy), mail.WithTLSConfig(m.tls), mail.WithTimeout(m.cfg.Timeout), mail.WithoutNoop(),
+		mail.WithTLSPolicy(policy), mail.WithTLSConfig(m.tls), mail.WithTimeout(m.cfg.Timeout), mail.WithoutNoop(), mail.WithHELO(m.name),
 		mail.WithDialContextFunc(func(context.Context, string, string) (net.Conn, error) { return m.dial(ctx) }),
 	}
 	if m.cfg.Username != "" {

@@ -70,6 +70,7 @@ func TestMailReachesRealSMTPServer(t *testing.T) {
 			require.NoError(t, newTestMailer(t, cfg).Send(t.Context(), msg))
 			got := server.Next(t, msg.To)
 			want := cfg.Security != NoTLS
+			assert.Contains(t, got.Hello, ".", "the name in EHLO")
 			assert.Equal(t, want, got.Encrypted, cfg.Security)
 			assert.Equal(t, want, got.Authenticated, cfg.Security)
 			assert.Equal(t, "login@example.com", got.From, "%s: %s", cfg.Security, got.Raw)

@@ -52,6 +52,7 @@ type MailServer struct {
 
 // Mail is a mail that the server has accepted.
 type Mail struct {
+	Hello         string   // the name in EHLO
 	From          string   // of the envelope
 	To            []string // of the envelope
 	Raw           string

@@ -29,6 +29,7 @@ class Handler:
 
     async def handle_DATA(self, server, session, envelope):
         report({
+            "hello": session.host_name,
             "from": envelope.mail_from,
             "to": envelope.rcpt_tos,
             "raw": envelope.content.decode(),
