@@ -57,7 +57,8 @@ func parseS3(text string, proxy ProxyFunc) (Location, error) {
 // newClient returns a client for the endpoint and the region in a URL's query, or else in AWS's variables.
 func newClient(rawQuery string, proxy ProxyFunc) (*minio.Client, error) {
 	query, err := url.ParseQuery(rawQuery)
-	address := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
+	chosen := cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	address := cmp.Or(chosen, "https://s3.amazonaws.com")
 	region := cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	query.Del("endpoint")
 	query.Del("region")
@@ -89,6 +90,8 @@ func newClient(rawQuery string, proxy ProxyFunc) (*minio.Client, error) {
 	if err != nil {
 		return nil, errEndpoint
 	}
+	// The library would turn any of Amazon's hosts into its dual-stack one, which a firewall or a VPC endpoint may not serve.
+	client.SetS3EnableDualstack(chosen == "" || strings.Contains(host, ".dualstack."))
 	return client, nil
 }
 
