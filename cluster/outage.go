@@ -189,6 +189,9 @@ func (n *Node) IsCutOff() bool { return n.last.isCutOff() }
 // IsStranded is IsCutOff without the nodes that only lag: this one has had no leader, and has not caught up since.
 func (n *Node) IsStranded() bool { return n.last.isStranded() }
 
+// HasRejoined reports whether a leader has confirmed this node's state since the process started.
+func (n *Node) HasRejoined() bool { return n.last.progress.confirmedAt.Load() != 0 }
+
 // AgedView returns this node's state and the time since a leader last confirmed it, which may have been before the
 // node started. It fails if that time is unknown, or if anything but its age speaks against the state.
 func (n *Node) AgedView(ctx context.Context) (*state.View, time.Duration, error) {

@@ -100,6 +100,10 @@ func TestChart(t *testing.T) {
 	wantText(t, mustRender("--values", "testdata/all-values.yaml"), "kind: Ingress", "kind: NetworkPolicy", `host: "login.example.com"`,
 		"example.com/keyraft@sha256:", "request_client_cert: true", "key_file: /etc/keyraft/tls/tls.key", "priorityClassName: high")
 
+	wantText(t, mustRender("--set", "ingress.enabled=true"), `proxy-body-size: "0"`, `proxy-request-buffering: "off"`, "proxy-buffer-size: 16k")
+	wantText(t, mustRender("--set", "ingress.enabled=true,tls.existingSecret=a", "--set", `ingress.annotations.nginx\.ingress\.kubernetes\.io/proxy-body-size=1g`),
+		"proxy-body-size: 1g", "backend-protocol: HTTPS")
+
 	_, spread, _ := strings.Cut(mustRender("--values", "testdata/all-values.yaml"), "topologySpreadConstraints:")
 	spread, _, _ = strings.Cut(spread, "affinity:")
 	wantText(t, spread, "labelSelector:", "app.kubernetes.io/instance: login", "maxSkew: 1")

@@ -261,7 +261,7 @@ func TestPodsOfOptionalParts(t *testing.T) {
 	k.load(manifests)
 	const voter, gateway, nonVoter = 0, 1, 2
 	leader := k.startPod(voter)
-	k.startPod(nonVoter)
+	follower := k.startPod(nonVoter)
 	k.replaceAdminToken(voter, nonVoter)
 	members, err := k.exec(nonVoter, "operator members --output json")
 	check(t, err)
@@ -285,6 +285,19 @@ func TestPodsOfOptionalParts(t *testing.T) {
 	})
 	k.awaitProbes(nonVoter)
 	wantText(t, run(t, append(get, "https://127.0.0.1:9443/oauth2/jwks")...), `"kid"`)
+
+	// After a restart it is not ready until it has rejoined, so that a rollout waits.
+	follower.stop()
+	k.startPod(nonVoter)
+	eventually(t, func() error {
+		_, err := try(append(get, "https://127.0.0.1:9443/oauth2/jwks")...)
+		return err
+	})
+	if _, err := try(append(get, "http://127.0.0.1:9767"+k.pods[nonVoter].Spec.Template.Spec.Containers[0].Readiness.Get.Path)...); err == nil {
+		t.Error("a pod that has not rejoined is ready")
+	}
+	k.startPod(voter)
+	k.awaitProbes(nonVoter)
 }
 
 // testPods installs the chart, upgrades it, and replaces the disk of the first pod.

@@ -23,10 +23,11 @@ func (s *Server) outageStatus() outage.Status {
 	return s.services.Outage.ReadStatus(context.Background())
 }
 
-// servesCutOff reports whether this node is of use although it has lost its leader.
+// servesCutOff reports whether this node is of use although it has lost its leader. Public keys are not enough for one that
+// has not rejoined since its start, or a rollout would take it for healthy and go on to the next voter.
 func (s *Server) servesCutOff() bool {
 	status := s.outageStatus()
-	return (status.Publishes || status.Tenants > 0) && s.node.IsStranded() && s.checkPeersAsked() == nil
+	return (status.Publishes && s.node.HasRejoined() || status.Tenants > 0) && s.node.IsStranded() && s.checkPeersAsked() == nil
 }
 
 // issuesCutOff reports whether this node issues tokens although it has lost its leader.

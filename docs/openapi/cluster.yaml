@@ -57,7 +57,7 @@ paths:
       security: []
       parameters:
         - $ref: '#/components/parameters/Require'
-        - {name: allow, in: query, description: 'With `outage`, a node that has lost its leader counts as ready while it still serves public keys or a tenant in outage mode', schema: {type: string, enum: [outage]}}
+        - {name: allow, in: query, description: 'With `outage`, a node that has lost its leader counts as ready while it still serves public keys or a tenant in outage mode. If it has not rejoined since its start, only such a tenant counts', schema: {type: string, enum: [outage]}}
         - $ref: '#/components/parameters/Verbose'
       responses:
         '200':

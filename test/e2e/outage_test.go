@@ -35,13 +35,19 @@ func TestKeysStayPublishedWithoutALeader(t *testing.T) {
 	w.awaitCutOff(far)
 	far.kill()
 	far.launch()
-	w.awaitCutOff(far)
 	for _, path := range []string{"/oauth2/jwks", "/.well-known/openid-configuration"} {
-		assert.NoError(t, far.Call(w.stepContext(), http.MethodGet, path, nil, nil), path)
+		w.await(path+" after a restart", func(ctx context.Context) error { return far.Call(ctx, http.MethodGet, path, nil, nil) })
 	}
-	assert.Equal(t, 503, proc.StatusOf(far.Call(w.stepContext(), http.MethodGet, "/readyz", nil, nil)))
 	_, err := far.IssueToken(w.stepContext(), w.client, "")
 	assert.Equal(t, 503, proc.StatusOf(err))
+	for _, probe := range []string{"/readyz", "/readyz?allow=outage"} { // or a rollout would go on to the next node
+		assert.Equal(t, 503, proc.StatusOf(far.Call(w.stepContext(), http.MethodGet, probe, nil, nil)), probe)
+	}
+
+	home.run()
+	w.await("the probe after the node has rejoined", func(ctx context.Context) error {
+		return far.Call(ctx, http.MethodGet, "/readyz?allow=outage", nil, nil)
+	})
 }
 
 func TestOutageModeSurvivesARestartWithoutTheWorkloadsIssuer(t *testing.T) {
@@ -68,6 +74,7 @@ func TestOutageModeSurvivesARestartWithoutTheWorkloadsIssuer(t *testing.T) {
 	w.awaitCutOff(far)
 	far.kill()
 	far.run()
+	w.awaitCutOff(far)
 	token := must(far.RequestToken(w.stepContext(), jobs, form))(t)
 	assert.True(t, must(far.IsActive(w.stepContext(), jobs, token))(t))
 	edge.assertResult(t, token, 204, "")

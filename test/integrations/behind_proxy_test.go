@@ -1,6 +1,8 @@
 package integrations
 
 import (
+	"crypto/rand"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -92,6 +94,24 @@ func TestGuideBehindNginx(t *testing.T) {
 		testwait.Until(t, "the gateway accepts the token", accepts)
 		g.runScript("keyraft token revoke --wait gateways -- " + answer.Token)
 		assert.False(t, accepts(), "the gateway accepts a revoked token")
+	})
+	g.check("a large restore through the proxy", func(t *testing.T) {
+		for i := range 20 { // random, so that the backup cannot be compressed
+			var addresses []string
+			for range 90 {
+				path := make([]byte, 1200)
+				rand.Read(path)
+				addresses = append(addresses, "https://app.example/"+base64.RawURLEncoding.EncodeToString(path))
+			}
+			client, err := json.Marshal(map[string]any{"client_id": fmt.Sprint("large-", i), "redirect_uris": addresses})
+			require.NoError(t, err)
+			g.writeFile("large.json", string(client))
+			g.runScript("keyraft client create --file large.json >/dev/null")
+		}
+
+		g.runScript("keyraft operator snapshot save large.snap && test $(wc -c <large.snap) -gt 1500000")
+		g.runScript("keyraft client create --id later && keyraft operator snapshot restore large.snap --yes")
+		assert.NotContains(t, g.runScript("keyraft client list"), "later")
 	})
 }
 

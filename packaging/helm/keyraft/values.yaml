@@ -33,6 +33,7 @@ nonVoters:
   topologySpreadConstraints: []
 
 # Keeps pods in their Service while they have no leader but still serve keys, discovery or a tenant in outage mode.
+# A pod that has not rejoined since its start is ready only while it serves such a tenant.
 readyInOutage: true
 
 # The leader stores verified backups. See docs/operate/back-up.md.
@@ -109,7 +110,7 @@ service:
 ingress:
   enabled: false # serves the host of the issuer
   className: ""
-  annotations: {}
+  annotations: {} # beside those for ingress-nginx, which allow a restore and the large headers of a login
   tlsSecret: ""
 
 networkPolicy:
