@@ -4,12 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
+	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/keyraft/keyraft/server/process"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 // backendPool holds the connections to all backends. net/http knows no greatest age for them, so the pool replaces its whole
 // transport. The connections of the old one finish their requests, and close once they are idle.
 type backendPool struct {
+	cas          *process.CAFile
 	newTransport func() *http.Transport
 	current      atomic.Pointer[datedTransport]
 }
@@ -31,24 +33,30 @@ type backendPool struct {
 type datedTransport struct {
 	*http.Transport
 	created time.Time
+	cas     *x509.CertPool
 }
 
 func newBackendPool(cfg *ProxyConfig, dial func(ctx context.Context, network, address string) (net.Conn, error)) *backendPool {
-	pool := &backendPool{newTransport: func() *http.Transport {
+	pool := &backendPool{cas: cfg.BackendCAs, newTransport: func() *http.Transport {
 		return &http.Transport{
 			DialContext: dial, Proxy: cfg.ForwardProxy, DisableCompression: true,
-			TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cfg.BackendCAs},
 			TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
 			MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: backendIdleTimeout,
 		}
 	}}
-	pool.current.Store(&datedTransport{pool.newTransport(), time.Now()})
+	pool.replaceTransport(nil, pool.cas.Get())
 	return pool
 }
 
+func (p *backendPool) replaceTransport(old *datedTransport, cas *x509.CertPool) {
+	next := p.newTransport()
+	next.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cas}
+	p.current.CompareAndSwap(old, &datedTransport{next, time.Now(), cas}) // another request may have been faster
+}
+
 func (p *backendPool) RoundTrip(r *http.Request) (*http.Response, error) {
-	if old := p.current.Load(); time.Since(old.created) >= maxConnectionAge {
-		p.current.CompareAndSwap(old, &datedTransport{p.newTransport(), time.Now()}) // another request may have been faster
+	if old, cas := p.current.Load(), p.cas.GetRecent(); time.Since(old.created) >= maxConnectionAge || cas != old.cas {
+		p.replaceTransport(old, cas)
 	}
 	return p.current.Load().RoundTrip(r)
 }
@@ -56,21 +64,10 @@ func (p *backendPool) RoundTrip(r *http.Request) (*http.Response, error) {
 func (p *backendPool) CloseIdleConnections() { p.current.Load().CloseIdleConnections() }
 
 // loadBackendCAs returns the system's CAs together with those of a PEM file, or nil if no file is named.
-func loadBackendCAs(file string) (*x509.CertPool, error) {
+func loadBackendCAs(file string, log *slog.Logger) (*process.CAFile, error) {
 	if file == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-
-	pool, err := x509.SystemCertPool()
-	if err != nil { // the system has none
-		pool = x509.NewCertPool()
-	}
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, errors.New("holds no certificate")
-	}
-	return pool, nil
+	system, _ := x509.SystemCertPool() // nil if the system has none
+	return process.LoadCAFile(file, system, log)
 }

@@ -2,15 +2,23 @@ package gateway
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestThePoolFollowsANameThatMoves(t *testing.T) {
@@ -58,4 +66,34 @@ func TestThePoolFollowsANameThatMoves(t *testing.T) {
 
 	close(finish)
 	assert.Equal(t, "old", read(stream), "a running call stays where it is")
+}
+
+func TestThePoolReadsItsCAsAgain(t *testing.T) {
+	t.Parallel()
+	backend := httptest.NewTLSServer(http.NotFoundHandler())
+	defer backend.Close()
+	file := filepath.Join(t.TempDir(), "ca.pem")
+	writeCA := func(der []byte) {
+		require.NoError(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
+	}
+
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	other, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, private)
+	require.NoError(t, err)
+	writeCA(other)
+	cas, err := loadBackendCAs(file, nil)
+	require.NoError(t, err)
+	pool := newBackendPool(&ProxyConfig{BackendCAs: cas}, new(net.Dialer).DialContext)
+	defer pool.CloseIdleConnections()
+	isTrusted := func() bool {
+		request, err := http.NewRequestWithContext(t.Context(), "GET", backend.URL, nil)
+		require.NoError(t, err)
+		response, err := pool.RoundTrip(request)
+		return err == nil && response.Body.Close() == nil
+	}
+
+	assert.False(t, isTrusted())
+	writeCA(backend.Certificate().Raw)
+	testwait.Until(t, "the new CA counts", isTrusted)
 }

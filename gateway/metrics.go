@@ -114,7 +114,7 @@ func statusMetrics(s *core.Status) []prometheus.Metric {
 		metric("bad_answers_total", "Invalid node responses that were discarded.", counter, float64(s.Counts.BadAnswers)),
 		metric("node_switches_total", "Switches to another node.", counter, float64(s.Counts.NodeSwitches)),
 		metric("gossip_polls_total", "Polls triggered by gossip.", counter, float64(s.Counts.GossipPolls)),
-		metric("key_refreshes_total", "Key refreshes triggered by an unknown kid.", counter, float64(s.Counts.KeyRefreshes)),
+		metric("key_refreshes_total", "Key refreshes triggered by a token that no known key verifies.", counter, float64(s.Counts.KeyRefreshes)),
 		metric("introspections_total", "Introspection requests sent to nodes.", counter, float64(s.Counts.Introspections)),
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,6 +28,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/tracing"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 const (
@@ -61,7 +61,7 @@ type ProxyConfig struct {
 	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB. A model call may have 32 MiB in any case.
 	MaxBody int64
 	// BackendCAs verifies the certificates of backends. If it is nil, the system's CAs do.
-	BackendCAs *x509.CertPool
+	BackendCAs *process.CAFile
 	// AddressRequests limits the running requests of one network address, a quarter of which may be without a credential. Default 4,000.
 	AddressRequests int
 	// AddressMemory limits the bytes of the bodies that the proxy holds for one network address. Default 256 MiB. It is raised to what

@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -197,7 +196,7 @@ func newProxyConfig(cfg config.Gateway, g *core.Gateway, log *slog.Logger) (*Pro
 	if proxy.SandboxBackends, err = cfg.SandboxBackends(); err != nil {
 		return nil, err
 	}
-	if proxy.BackendCAs, err = loadBackendCAs(cfg.BackendCACert); err != nil {
+	if proxy.BackendCAs, err = loadBackendCAs(cfg.BackendCACert, log); err != nil {
 		return nil, config.NewError("backend_cacert", err.Error(), "give a PEM file with the CAs that verify the backends' certificates")
 	}
 	production, sandbox := cfg.BackendCredentials()
@@ -312,18 +311,11 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 		}
 	}
 	if cfg.CACert != "" {
-		pem, err := os.ReadFile(cfg.CACert)
+		cas, err := process.LoadCAFile(cfg.CACert, nil, log)
 		if err != nil {
 			return nil, config.NewError("cacert", err.Error(), "give a PEM file with the CAs that verify the nodes' certificates")
 		}
-		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(pem) {
-			return nil, config.NewError("cacert", "holds no certificate", "give a PEM file with the CAs that verify the nodes' certificates")
-		}
-		if c.TLS == nil {
-			c.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
-		}
-		c.TLS.RootCAs = pool
+		c.RootCAs = cas.GetRecent
 	}
 
 	if cfg.GossipAddr != "" {

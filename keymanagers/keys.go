@@ -300,7 +300,7 @@ func certificateKeys(m *state.KeyManager) ([]byte, error) {
 }
 
 // RequestRefresh asks the leader to refetch and store a key manager's keys, and waits. Call it for a token
-// with an unknown kid. Such fetches happen at most once per 30 seconds and URL.
+// that they do not verify. Such fetches happen at most once per 30 seconds and URL.
 func (k *Keys) RequestRefresh(ctx context.Context, tenant, name string) error {
 	leader := k.cfg.Leader()
 	if leader == "" {

@@ -38,6 +38,7 @@ import (
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
+	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tenants/outage"
@@ -101,7 +102,7 @@ type Services struct {
 	Clients       *clients.Registry
 	authenticator *clients.Authenticator
 	documents     *clients.Documents
-	clientCAs     *clientCAs
+	clientCAs     *process.CAFile
 
 	// Set by buildUsers, buildLogins and buildMail.
 	Users       *identity.Users
@@ -342,7 +343,7 @@ func (s *Services) buildClients() (err error) {
 
 	s.authenticator, err = clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer,
-		TokenPath: oauthapi.TokenPath, ClientCAs: s.clientCAs.get, Remote: remote,
+		TokenPath: oauthapi.TokenPath, ClientCAs: s.clientCAs.Get, Remote: remote,
 		Proven: func(ctx context.Context, client *state.Client, bySecret bool) {
 			httpapi.NoteCaller(ctx, client.GetTenant(), client.GetId(), bySecret)
 		},

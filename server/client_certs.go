@@ -1,72 +1,21 @@
 package server
 
 import (
-	"bytes"
-	"crypto/x509"
-	"errors"
 	"log/slog"
 	"net/netip"
-	"os"
-	"sync/atomic"
 
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/server/config"
+	"github.com/keyraft/keyraft/server/process"
 )
 
-// clientCAs holds the CAs for client certificates and reloads them when the file changes. If a reload fails,
-// the previous CAs stay in use.
-type clientCAs struct {
-	file   string
-	log    *slog.Logger
-	loaded atomic.Pointer[loadedCAs] // no lock, because every request with a client certificate reads it
-}
-
-type loadedCAs struct {
-	text []byte // of the file
-	pool *x509.CertPool
-}
-
 // newClientCAs loads the client CAs from file. An empty name means no CAs.
-func newClientCAs(file string, log *slog.Logger) (*clientCAs, error) {
-	c := &clientCAs{file: file, log: log}
-	if file == "" {
-		return c, nil
-	}
-	if _, err := c.read(); err != nil {
+func newClientCAs(file string, log *slog.Logger) (*process.CAFile, error) {
+	cas, err := process.LoadCAFile(file, nil, log)
+	if err != nil {
 		return nil, config.NewError("tls.client_ca_file", err.Error(), "give a PEM file with the CAs of client certificates")
 	}
-	return c, nil
-}
-
-// get returns the current CA pool, or nil if no file is configured.
-func (c *clientCAs) get() *x509.CertPool {
-	if c.file == "" {
-		return nil
-	}
-	pool, err := c.read()
-	if err != nil {
-		c.log.Error("cannot reload the client CAs; the previous CAs stay in use", "file", c.file, "err", err)
-		return c.loaded.Load().pool
-	}
-	return pool
-}
-
-// read returns the CAs in the file. It parses only new content, and ignores the file's time, which a copy may keep.
-func (c *clientCAs) read() (*x509.CertPool, error) {
-	old := c.loaded.Load()
-	text, err := os.ReadFile(c.file)
-	if err != nil {
-		return nil, err
-	}
-	if old != nil && bytes.Equal(text, old.text) {
-		return old.pool, nil
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(text) {
-		return nil, errors.New("it holds no certificate")
-	}
-	c.loaded.CompareAndSwap(old, &loadedCAs{text, pool}) // a slow reader must not undo a newer one
-	return pool, nil
+	return cas, nil
 }
 
 // clientCerts returns the source of client certificates (TLS or a proxy header), or nil if they are disabled.

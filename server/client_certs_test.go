@@ -33,5 +33,5 @@ func TestClientCAsAreReloadedFromAFileThatKeepsItsTime(t *testing.T) {
 	cas, err := newClientCAs(file, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	want := writeNewCA()
-	assert.True(t, want.Equal(cas.get()))
+	assert.True(t, want.Equal(cas.Get()))
 }

@@ -212,7 +212,7 @@ func (s *Services) newSCIM() *scim.Service {
 func (s *Services) gatewayDeps() gatewayapi.Deps {
 	return gatewayapi.Deps{
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, Log: s.log, HeadMoved: s.node.HeadMoved, Pollers: s.pollers, Operators: s.cfg.Dev,
-		Shared: s.ClusterKeys, Signing: s.SigningKeys, TokensEnd: s.Revoker.TokensEnd, ClientCAs: s.clientCAs.get, Region: s.cfg.Region,
+		Shared: s.ClusterKeys, Signing: s.SigningKeys, TokensEnd: s.Revoker.TokensEnd, ClientCAs: s.clientCAs.Get, Region: s.cfg.Region,
 		Claims: s.managers.ClaimsOf, Introspect: s.managers.IntrospectForGateway, Refresh: s.managerKeys.RequestRefresh,
 		KeyUsed: s.Traffic.NoteAPIKey, Refused: s.keepReportedRefusal, Counts: s.Counts,
 	}
@@ -332,6 +332,6 @@ func (s *Services) authenticateBearer(v *state.View, token string) (tokens.Calle
 
 // authenticateCertificate identifies a gateway by its certificate and intermediates, or returns false.
 func (s *Services) authenticateCertificate(v *state.View, cert *x509.Certificate, intermediates []*x509.Certificate) (tokens.Caller, bool) {
-	g := access.GatewayByCertificate(v, cert, intermediates, s.clientCAs.get(), s.cfg.Now())
+	g := access.GatewayByCertificate(v, cert, intermediates, s.clientCAs.Get(), s.cfg.Now())
 	return tokens.Caller{Tenants: g.GetTenants()}, g != nil && !g.GetRevocationsOnly()
 }

@@ -415,7 +415,7 @@ paths:
     post:
       operationId: gatewayRefreshKeys
       tags: [Gateway]
-      summary: Reload a third-party key manager's keys after a token with an unknown kid
+      summary: Reload a third-party key manager's keys after a token that they do not verify
       description: |-
         The leader fetches the keys at most once every 30 seconds, across all callers. The response is an event with the
         current state of the key manager, even if its keys did not change.
@@ -841,7 +841,7 @@ components:
       properties:
         tenant: {type: string}
         key_manager: {type: string}
-        kid: {type: string, description: The unknown key ID}
+        kid: {type: string, description: 'The key ID of the token, if it has one'}
     ForeignToken:
       type: object
       required: [active]

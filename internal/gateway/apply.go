@@ -279,7 +279,7 @@ type refresher struct {
 	waiting int
 }
 
-// refreshFor fetches the signing keys of p's issuer again, after a token named the unknown key ID kid. Third-party keys
+// refreshFor fetches the signing keys of p's issuer again, after none has verified a token with this kid. Third-party keys
 // are fetched through a Keyraft node, because gateways never contact third parties.
 func (g *Gateway) refreshFor(ctx context.Context, p *verifier, kid string) {
 	if p.refresh == nil {
@@ -295,7 +295,7 @@ func (g *Gateway) refreshFor(ctx context.Context, p *verifier, kid string) {
 	p.refresh.fetchOnce(ctx, g.cfg.Clock, func(ctx context.Context) {
 		g.counts.keyRefreshes.Add(1)
 		if err := g.fetchForeign(ctx, p.manager, kid); err != nil && !errors.Is(err, errBehind) {
-			g.cfg.Logger.Warn("keys of a key manager could not be refreshed for an unknown kid", "key_manager", p.manager.Name, "error", err)
+			g.cfg.Logger.Warn("keys of a key manager could not be refreshed after a failed signature", "key_manager", p.manager.Name, "error", err)
 		}
 	})
 }

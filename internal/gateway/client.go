@@ -37,7 +37,7 @@ var errKeyManager = errors.New("the key manager's server does not respond; see t
 // response's size and duration.
 type client struct {
 	http         *http.Client
-	transport    *http.Transport
+	transport    *nodeTransport
 	credential   *credential
 	instance     string
 	process      *process
@@ -60,7 +60,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 	if cfg.TLS != nil {
 		tlsConfig = cfg.TLS.Clone()
 	}
-	transport := &http.Transport{
+	transport := newNodeTransport(cfg.RootCAs, &http.Transport{
 		Proxy:                  cfg.Proxy,
 		DialContext:            cfg.Dial,
 		TLSClientConfig:        tlsConfig,
@@ -69,7 +69,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 		MaxIdleConnsPerHost:    8,
 		IdleConnTimeout:        90 * time.Second,
 		MaxResponseHeaderBytes: 16 << 10,
-	}
+	})
 	var wrapped http.RoundTripper = transport
 	if cfg.WrapTransport != nil {
 		wrapped = cfg.WrapTransport(transport)

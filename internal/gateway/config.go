@@ -109,6 +109,8 @@ type Config struct {
 
 	// TLS configures connections to nodes. If nil, the system's root CAs are used.
 	TLS *tls.Config
+	// RootCAs, if set, returns the CAs that count in place of TLS.RootCAs. Each request calls it, and another pool gets new connections.
+	RootCAs func() *x509.CertPool
 	// Dial, if set, opens the connections to nodes instead of TCP. Dial must limit its own duration.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Proxy, if set, chooses the forward proxy for a request to a node, as http.ProxyFromEnvironment does.

@@ -92,7 +92,7 @@ func (g *Gateway) gossipSeeds() []string {
 // HTTPS address qualifies only if custom root CAs are configured, because anyone can get a public
 // certificate. A loopback address qualifies if a configured node is also on loopback.
 func (g *Gateway) trustedNodeURLs(addrs []string) []string {
-	hasOwnCAs := g.cfg.TLS != nil && g.cfg.TLS.RootCAs != nil
+	hasOwnCAs := g.cfg.RootCAs != nil || g.cfg.TLS != nil && g.cfg.TLS.RootCAs != nil
 	hasLocalNode := slices.ContainsFunc(g.cfg.Nodes, func(n string) bool {
 		u, err := url.Parse(n)
 		return err == nil && isLoopback(u)

@@ -325,6 +325,15 @@ func (p *verifier) verifySignature(t *verify.Token) (verify.Key, Reason) {
 	return key, ""
 }
 
+// mayLackKey reports whether newer keys could verify a token that verifySignature has refused for this reason. Another server
+// may replace a key under the same kid, or use none.
+func (p *verifier) mayLackKey(reason Reason, kid string) bool {
+	if p.manager.Own {
+		return reason == UnknownKey && kid != ""
+	}
+	return reason != "" && len(p.pinned) == 0
+}
+
 // ownIssuer is the placeholder stored in revocations and cached tokens instead of a tenant's own issuer URL,
 // so that they still match after the URL changes. It is not a URL, so no real issuer equals it.
 const ownIssuer = "resident"

@@ -392,10 +392,11 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if reason != "" && from.former.HaveSigned(t, u.now.Unix()) {
 		return g.resolveFormer(ctx, id, u, t, m)
 	}
-	if reason == UnknownKey && c.KeyID != "" {
+	lacksKey := from.mayLackKey(reason, c.KeyID)
+	if lacksKey {
 		g.refreshFor(ctx, from, c.KeyID)
 	}
-	if latest := g.view.Load(); reason == UnknownKey && latest != v { // a poll may have brought the key, even if the refresh has not
+	if latest := g.view.Load(); lacksKey && latest != v { // a poll may have brought the key, even if the refresh has not
 		if now, _, _ := latest.keys.findManager(u.tenant, u.Token); now != nil && now.ID == m.ID && now.Own == m.Own {
 			v, m, from = latest, now, latest.keys.verifiers[now]
 			if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {

@@ -153,7 +153,7 @@ func (k Keys) ManualLead() time.Duration { return min(5*k.JWKSMaxAge, k.Publicat
 
 // Limits holds the connection, size and rate limits of the API listener.
 type Limits struct {
-	ConnsPerIP  int           `key:"conns_per_ip" default:"1024" min:"1" max:"1000000" help:"Maximum open connections from one address."`
+	ConnsPerIP  int           `key:"conns_per_ip" default:"1024" min:"1" max:"1000000" help:"Maximum open connections from one address. It does not apply to the addresses in proxy.trusted."`
 	Concurrency int           `key:"concurrency" default:"16384" min:"1" max:"1000000" help:"Maximum open connections in total."`
 	Body        Bytes         `key:"body" default:"64KiB" min:"1KiB" max:"16MiB" help:"Maximum size of a request body, except for snapshots, APIs, users, SCIM groups and SAML."`
 	Header      Bytes         `key:"header" default:"24KiB" min:"4KiB" max:"1MiB" help:"Maximum size of the request headers."`
@@ -194,7 +194,7 @@ type Gateway struct {
 	CredentialFile string   `key:"credential_file" help:"File with the gateway's credential on one line, from 'keyraft gateway register'."`
 	ClientCertFile string   `key:"client_cert_file" help:"PEM file with the certificate chain that authenticates this gateway to the nodes instead of a credential. The gateway reloads the certificate file when it changes. See 'keyraft gateway register --certificate-name'."`
 	ClientKeyFile  string   `key:"client_key_file" help:"PEM file with the private key of the certificate in client_cert_file."`
-	CACert         string   `key:"cacert" help:"PEM file with the CAs that signed the nodes' certificates. By default, the gateway uses the file in KEYRAFT_CACERT, or else the system's CAs."`
+	CACert         string   `key:"cacert" help:"PEM file with the CAs that signed the nodes' certificates. By default, the gateway uses the file in KEYRAFT_CACERT, or else the system's CAs. It reads the file again within a second of a change."`
 	Name           string   `key:"name" help:"Name of this gateway process, as shown in gateway lists and in confirmations of a revocation. The default is the host name with a random suffix."`
 	Region         string   `key:"region" help:"Region of this gateway, such as eu-west. Among the nodes with recent data, the gateway prefers those with the same region, and then those with a clearly shorter round trip."`
 	Listen         string   `key:"listen" default:"127.0.0.1:9768" help:"Address on which the gateway serves /validate and /status."`
@@ -221,7 +221,7 @@ type Gateway struct {
 	SandboxBackend               []string `key:"sandbox_backend" help:"Like backend, for the requests of sandbox keys. The reverse proxy refuses these keys at an API that has no backend for them."`
 	SandboxBackendCredentialFile []string `key:"sandbox_backend_credential_file" help:"Like backend_credential_file, for the requests of sandbox keys. These never get a key from backend_credential_file."`
 
-	BackendCACert string `key:"backend_cacert" help:"PEM file with private CAs that signed the certificates of backends. The reverse proxy trusts them beside the system's CAs."`
+	BackendCACert string `key:"backend_cacert" help:"PEM file with private CAs that signed the certificates of backends. The reverse proxy trusts them beside the system's CAs. It reads the file again within a second of a change."`
 
 	BackendKeyFile string `key:"backend_key_file" help:"PEM file with the private key (RSA or P-256) that signs the JWTs for backends. Further keys in the file, and the certificates of its keys, are published. Without backend_key_file, each process generates its own key."`
 
