@@ -96,9 +96,9 @@ func TestGuideBehindNginx(t *testing.T) {
 		assert.False(t, accepts(), "the gateway accepts a revoked token")
 	})
 	g.check("a large restore through the proxy", func(t *testing.T) {
-		for i := range 20 { // random, so that the backup cannot be compressed
+		for i := range 30 { // random, so that the backup cannot be compressed
 			var addresses []string
-			for range 90 {
+			for range 60 {
 				path := make([]byte, 1200)
 				rand.Read(path)
 				addresses = append(addresses, "https://app.example/"+base64.RawURLEncoding.EncodeToString(path))
