@@ -293,7 +293,8 @@ func TestPodsOfOptionalParts(t *testing.T) {
 		_, err := try(append(get, "https://127.0.0.1:9443/oauth2/jwks")...)
 		return err
 	})
-	if _, err := try(append(get, "http://127.0.0.1:9767"+k.pods[nonVoter].Spec.Template.Spec.Containers[0].Readiness.Get.Path)...); err == nil {
+	readiness := k.pods[nonVoter].Spec.Template.Spec.Containers[0].Readiness.Get.Path
+	if _, err := try(append(get, "http://127.0.0.1:9767"+readiness)...); err == nil {
 		t.Error("a pod that has not rejoined is ready")
 	}
 	k.startPod(voter)
