@@ -156,6 +156,7 @@ paths:
   /admin/v1/clients/{id}/undelete: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1undelete'}
   /admin/v1/registrations/preview: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1registrations~1preview'}
   /admin/v1/clients/{id}/token-preview: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1token-preview'}
+  /admin/v1/clients/{id}/test-token: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1test-token'}
   /admin/v1/clients/{id}/preview: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1preview'}
   /admin/v1/refusals: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1refusals'}
   /admin/v1/clients/{id}/usage: {$ref: 'openapi/clients.yaml#/paths/~1admin~1v1~1clients~1{id}~1usage'}
@@ -236,6 +237,7 @@ paths:
   /admin/v1/key-managers/{id}/usage: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1{id}~1usage'}
   /admin/v1/key-managers/{id}/scopes: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1{id}~1scopes'}
   /admin/v1/key-managers/discover: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1discover'}
+  /admin/v1/key-managers/{id}/discovery: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1{id}~1discovery'}
   /admin/v1/key-managers/{id}/signals: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1{id}~1signals'}
   /admin/v1/key-managers/{id}/check: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1{id}~1check'}
   /admin/v1/key-managers/{id}/check/sign-in: {$ref: 'openapi/key-managers.yaml#/paths/~1admin~1v1~1key-managers~1{id}~1check~1sign-in'}
@@ -329,6 +331,7 @@ paths:
   /admin/v1/usage: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1usage'}
   /admin/v1/usage/deleted-apis: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1usage~1deleted-apis'}
   /devportal/v1/applications/{id}/open-api-usage: {$ref: 'openapi/plans.yaml#/paths/~1devportal~1v1~1applications~1{id}~1open-api-usage'}
+  /admin/v1/apis/{id}/access: {$ref: 'openapi/subscriptions.yaml#/paths/~1admin~1v1~1apis~1{id}~1access'}
   /admin/v1/apis/{id}/statement: {$ref: 'openapi/plans.yaml#/paths/~1admin~1v1~1apis~1{id}~1statement'}
 
   /: {$ref: 'openapi/portal.yaml#/paths/~1'}

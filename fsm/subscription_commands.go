@@ -24,7 +24,7 @@ func (s step) requestSubscription(c *command.RequestSubscription) command.Result
 	if !validIDs(tenant, c.GetApi(), name) || !validScopes(c.GetScopes()) {
 		return reject(command.Invalid)
 	}
-	if !fitsKey(c.GetRequester()) || len(c.GetMessage()) > state.MaxSubscriptionText {
+	if !fitsKey(c.GetRequester(), c.GetActor()) || len(c.GetMessage()) > state.MaxSubscriptionText {
 		return reject(command.Invalid)
 	}
 
@@ -69,6 +69,7 @@ func (s step) requestSubscription(c *command.RequestSubscription) command.Result
 	next.Requester = c.GetRequester()
 	next.Message = c.GetMessage()
 	next.Reason = ""
+	s.noteGrant(api, old, next, c.GetActor())
 	s.ForgetDeletion(tenant, withdrawnRequest, name)
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}
 }
@@ -142,7 +143,7 @@ func (s step) ownsBlockedApplication(api *state.API, owner string) bool {
 // putSubscription stores an approver's decision. The API must exist, and so must the holder of a new subscription.
 func (s step) putSubscription(c *command.PutSubscription) command.Result {
 	next := c.GetSubscription()
-	if !validSubscription(next) {
+	if !validSubscription(next) || !fitsKey(c.GetActor()) {
 		return reject(command.Invalid)
 	}
 
@@ -178,12 +179,27 @@ func (s step) putSubscription(c *command.PutSubscription) command.Result {
 		next.Revised = false
 	}
 	next.PassedFrom = ""
+	s.noteGrant(api, old, next, c.GetActor())
 
 	s.ForgetDeletion(next.GetTenant(), withdrawnRequest, next.Name())
 	if next.GetGranted() != nil {
 		s.ForgetDeletion(next.GetTenant(), leftTerms, next.Name())
 	}
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}
+}
+
+// noteGrant records who has decided, and when, if next gives more than old or no longer rests on the API's rule. old may be nil.
+func (s step) noteGrant(api *state.API, old, next *state.Subscription, actor string) {
+	isNew := !old.GetGranted().Covers(api, next.GetGranted()) || next.GetByApprover() != old.GetByApprover()
+	if actor == "" || next.GetGranted() == nil || !isNew {
+		return
+	}
+
+	next.GrantedAt = s.now
+	next.Approver = ""
+	if next.GetByApprover() {
+		next.Approver = actor
+	}
 }
 
 // isNewSubscriber reports whether next grants its holder the first terms, or makes its first request. old may be nil.

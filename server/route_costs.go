@@ -35,7 +35,7 @@ var readCosts = map[httpapi.Cost]string{
 		/admin/v1/audit/export /admin/v1/clients/{id}/usage /admin/v1/cluster/checksum /admin/v1/cluster/expiring
 		/admin/v1/cluster/sealing-keys /admin/v1/gateways /admin/v1/gateways/{id} /admin/v1/key-managers/{id}/reconcile
 		/admin/v1/key-managers/{id}/scopes /admin/v1/refusals /admin/v1/subscriptions/{id}/usage /admin/v1/traffic /admin/v1/usage
-		/admin/v1/usage/deleted-apis
+		/admin/v1/usage/deleted-apis /admin/v1/apis/{id}/access /admin/v1/key-managers/{id}/discovery
 
 		/devportal/v1/applications/{id}/api-keys /devportal/v1/applications/{id}/open-api-usage /devportal/v1/subscriptions/{id}/usage`,
 

@@ -1,4 +1,5 @@
-// Package accesschange finds the applications and clients that lose or gain an API by a series of writes (ADR 42).
+// Package accesschange finds the applications and clients that lose or gain an API by a series of writes (ADR 42), and
+// lists those that may call it now.
 //
 // It asks package policy and the gateways' rules about the state before and after them. It knows what a caller could do, and not
 // what it does, so where the effect of a setting cannot be worked out, it lists all who may be hit. Users are left out: a client

@@ -158,7 +158,11 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 
 	r := s.findTokenKinds(c)
 	own, user, err := s.listScopes(c, known)
-	ignored := func(name string) bool { return !who.CountsScope(s.api.GetName(), name) }
+	counts := who.CountsScope
+	if s.ruleFor(c, who).Required {
+		counts = who.CountsSubscribedScope
+	}
+	ignored := func(name string) bool { return !counts(s.api.GetName(), name) }
 	r.ownScope = strings.Join(slices.DeleteFunc(own, ignored), " ")
 	r.userScope = strings.Join(slices.DeleteFunc(user, ignored), " ")
 	return r, err

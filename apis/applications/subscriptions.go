@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 // SubscriptionInfo is the JSON form of a subscription. It has either an application or a client. Times are Unix seconds.
@@ -50,6 +51,10 @@ type SubscriptionInfo struct {
 	Scopes    []string `json:"scopes"`
 	AllScopes bool     `json:"all_scopes"`           // they follow the API
 	GrantedBy string   `json:"granted_by,omitempty"` // approver or rule
+
+	// These say who has last given more, and when. A grant from before feature level 2 has no name.
+	ApprovedBy string `json:"approved_by,omitempty"`
+	GrantedAt  int64  `json:"granted_at,omitempty"`
 
 	// MissingScopes are those of an active subscription that its holder cannot get. Scopes has them only if its terms name them.
 	MissingScopes []MissingScope `json:"missing_scopes,omitempty"`
@@ -125,13 +130,7 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 		info.AllScopes = !s.Terms().GetLimited()
 	}
 
-	switch {
-	case s.GetGranted() == nil:
-	case s.GetByApprover():
-		info.GrantedBy = "approver"
-	default:
-		info.GrantedBy = "rule"
-	}
+	info.GrantedBy, info.ApprovedBy, info.GrantedAt = DescribeGrant(s)
 
 	info.RequestChanged = s.IsWaiting() && s.GetRevised()
 	if s.IsActive() {
@@ -145,6 +144,29 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 		})
 	}
 	return info
+}
+
+// DescribeGrant says what has granted a subscription's terms, names its approver, and gives the time in Unix seconds.
+func DescribeGrant(s *state.Subscription) (grantedBy, approver string, at int64) {
+	if s.GetGranted() == nil {
+		return "", "", 0
+	}
+
+	if at = s.GetGrantedAt(); at == 0 && s.GetCreatedAt() == s.GetUpdatedAt() {
+		at = s.GetCreatedAt()
+	}
+	if s.GetByApprover() {
+		return "approver", s.GetApprover(), at / 1000
+	}
+	return "rule", "", at / 1000
+}
+
+// ActorFor returns the caller's name for a command that may grant a subscription, or "" while the cluster cannot store it.
+func ActorFor(ctx context.Context, v *state.View) string {
+	if v.Counters().Level < 2 {
+		return ""
+	}
+	return audit.ActorOf(ctx)
 }
 
 // DescribeSubscriber is DescribeSubscription for only the members that say whose subscription it is.
@@ -289,6 +311,7 @@ func (s *Service) Subscribe(
 
 	c := &command.RequestSubscription{
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,
+		Actor: ActorFor(ctx, v),
 	}
 	if c.SandboxOnly, err = ParseSubscribedKeyType(api, in.KeyType); err != nil {
 		return out, result, err

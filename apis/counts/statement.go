@@ -44,11 +44,7 @@ type line struct {
 // name, in milliseconds. Only what is not logged yet comes from the leader. The error is ErrNoLeader if that does not answer.
 func (s *Service) ReadStatement(ctx context.Context, of API, createdAt, start int64) (*Statement, error) {
 	q := &Query{Tenant: of.Tenant, API: of.Name, By: plans.Month, CreatedAt: createdAt}
-	recent, err := askLeader(ctx, s, question{Unlogged: q}, func() (*unlogged, error) { return s.listUnloggedHere(ctx, q) })
-	if err != nil {
-		return nil, err
-	}
-	v, err := s.cfg.View(ctx, state.Linearizable) // with all that the leader has logged before its answer
+	v, recent, err := s.readUnlogged(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -321,17 +317,17 @@ func (s *Statement) WriteCSV(to io.Writer) error {
 	columns := s.listColumns()
 	records := make([][]string, 1+len(lines))
 	for _, c := range columns {
-		records[0] = append(records[0], defuseCell(c.name))
+		records[0] = append(records[0], DefuseCell(c.name))
 		for i, l := range lines {
-			records[1+i] = append(records[1+i], defuseCell(c.cell(l)))
+			records[1+i] = append(records[1+i], DefuseCell(c.cell(l)))
 		}
 	}
 	return csv.NewWriter(to).WriteAll(records)
 }
 
-// defuseCell makes text that a stranger has chosen safe for a spreadsheet and a terminal. It replaces control characters, and puts an
+// DefuseCell makes text that a stranger has chosen safe for a spreadsheet and a terminal. It replaces control characters, and puts an
 // apostrophe before what could be a formula. In many countries, spreadsheets also begin a cell after a semicolon.
-func defuseCell(text string) string {
+func DefuseCell(text string) string {
 	var out strings.Builder
 	atStart := true
 	for _, r := range text {

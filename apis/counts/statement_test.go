@@ -147,6 +147,6 @@ func TestCellsHoldNoFormulas(t *testing.T) {
 		"\t=1\r\n=2":    " '=1  =2",
 		"\x1b[2J":       " [2J",
 	} {
-		assert.Equal(t, want, defuseCell(text))
+		assert.Equal(t, want, DefuseCell(text))
 	}
 }

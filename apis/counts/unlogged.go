@@ -25,6 +25,16 @@ type unloggedHour struct {
 	Refusals []*state.LatestRefusal `json:"-"` // only the leader's own queries need them
 }
 
+// readUnlogged returns the leader's copy for q, and a view with all that the leader has logged before its answer.
+func (s *Service) readUnlogged(ctx context.Context, q *Query) (*state.View, *unlogged, error) {
+	recent, err := askLeader(ctx, s, question{Unlogged: q}, func() (*unlogged, error) { return s.listUnloggedHere(ctx, q) })
+	if err != nil {
+		return nil, nil, err
+	}
+	v, err := s.cfg.View(ctx, state.Linearizable)
+	return v, recent, err
+}
+
 func (s *Service) listUnloggedHere(ctx context.Context, q *Query) (*unlogged, error) {
 	t, v, err := s.findTally(ctx)
 	if err != nil {

@@ -130,6 +130,7 @@ paths:
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
+        - {name: unowned, in: query, schema: {type: boolean}, description: "With an administrator's access token: it gets no owner, as with an admin token"}
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       requestBody:
         required: true

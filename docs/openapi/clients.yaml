@@ -605,6 +605,30 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/TokenPreview'}
         <<: *body-problems
+  /admin/v1/clients/{id}/test-token:
+    post:
+      operationId: issueTestToken
+      tags: [Clients]
+      summary: Issue a user's token without her login, at a development node
+      description: A node that does not run with `--dev` answers 409.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/ClientIdOrUrl'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/TestTokenRequest'}
+      responses:
+        '200':
+          description: The tokens that the client gets once she has signed in and consented, without a refresh token
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UserTestToken'}
+        <<: *body-problems
+        '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/clients/{id}/preview:
     post:
       operationId: previewClientChange
@@ -1291,6 +1315,23 @@ components:
         prefix: {type: string, description: Is put before each value}
         type: {type: string, enum: [string, boolean, integer, number, json], description: 'Converts each value, and drops those that do not fit'}
         list: {type: boolean, description: 'true always gives a list, and false the first value'}
+    TestTokenRequest:
+      type: object
+      additionalProperties: false
+      required: [user]
+      properties:
+        user: {type: string, description: 'The ID of a user, or `@` and a name'}
+        scope: {type: string}
+        audience: {type: array, items: {type: string}}
+    UserTestToken:
+      type: object
+      required: [access_token, token_type, expires_in]
+      properties:
+        access_token: {type: string}
+        token_type: {type: string}
+        expires_in: {type: integer, format: int64}
+        scope: {type: string}
+        id_token: {type: string}
     TokenPreviewRequest:
       type: object
       additionalProperties: false

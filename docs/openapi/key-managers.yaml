@@ -300,6 +300,25 @@ paths:
               schema: {$ref: '#/components/schemas/DiscoveredKeyManager'}
         <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
+  /admin/v1/key-managers/{id}/discovery:
+    get:
+      operationId: rediscoverKeyManager
+      tags: [Key managers]
+      summary: Read what the discovery document of a stored key manager gives today
+      description: The response lacks `issuer`, or else `well_known_url` if the document does not lie where the issuer says.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The discovered settings
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DiscoveredKeyManager'}
+        <<: *read-problems
+        '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/key-managers/{id}/signals:
     get:
       operationId: getKeyManagerSignals

@@ -348,9 +348,63 @@ paths:
           headers: *request-id
         <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
+  /admin/v1/apis/{id}/access:
+    get:
+      operationId: getAPIAccess
+      tags: [Subscriptions]
+      summary: Report who may call an API, with which scopes and plan, who granted that, and when it was last used
+      description: With `format=csv`, the columns are `api` and the members of a caller, lists have spaces, and times follow RFC 3339.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - {name: format, in: query, schema: {type: string, enum: [json, csv]}}
+      responses:
+        '200':
+          description: The whole report
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AccessReport'}
+            text/csv:
+              schema: {type: string}
+        <<: *read-problems
 
 components:
   schemas:
+    AccessReport:
+      type: object
+      required: [api, items]
+      properties:
+        api: {type: string}
+        items: {type: array, items: {$ref: '#/components/schemas/AccessReportRow'}}
+    AccessReportRow:
+      type: object
+      description: A caller that can pass at least one operation.
+      required: [kind, scopes, user_scopes, granted_by, last_used_within]
+      properties:
+        kind:
+          type: string
+          enum: [client, api_key, application, other_clients, anonymous]
+          description: '`application` is a subscriber that has no key yet, `other_clients` stands for those of a key manager that Keyraft does not know, and `anonymous` for callers of public operations'
+        name: {type: string, description: 'Of its application, or else of the client'}
+        application: {type: string}
+        owner: {type: string, description: Of its application or agent}
+        client_id: {type: string}
+        key_manager: {type: string}
+        api_key: {type: string, description: The ID of an API key}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
+        scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that count in a token for itself"}
+        user_scopes: {type: array, items: {type: string}, description: Those that count in the token of a user who has the roles for them}
+        plan: {type: string, description: The plan that limits it}
+        granted_by: {type: string, enum: [approver, rule, open, public], description: "`rule` is the API's self-service, and `open` means that it needs no subscription"}
+        approved_by: {type: string, description: As the audit log names her}
+        granted_at: {type: integer, format: int64}
+        last_used_at: {type: integer, format: int64, description: 'The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type'}
+        last_used_within:
+          type: string
+          enum: [hour, day, month, never, unknown]
+          description: The period that begins at `last_used_at`. `never` covers 24 months, and `unknown` is for callers that gateways do not count one by one
     Subscription:
       type: object
       description: Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
@@ -373,6 +427,8 @@ components:
         reason: {type: string, description: Why the last request was declined}
         state: {type: string, enum: [requested, declined, active, blocked]}
         granted_by: {type: string, enum: [approver, rule], description: "Who has set what is granted. `rule` is the API's self-service. Absent if nothing is granted"}
+        approved_by: {type: string, description: 'The approver who has last given more, as the audit log names her. Absent for a grant from before feature level 2'}
+        granted_at: {type: integer, format: int64, description: When it was last given more. Absent if that is not known}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither. `PRODUCTION` covers sandbox keys too'}
         request_changed: {type: boolean, description: 'The request that waits replaces another, so its approval needs `If-Match`'}
         production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}

@@ -37,6 +37,7 @@ type RequestSubscription struct {
 	Scopes        []string               `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	Requester     string                 `protobuf:"bytes,8,opt,name=requester,proto3" json:"requester,omitempty"` // in the form of Application.owner
 	Message       string                 `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
+	Actor         string                 `protobuf:"bytes,460,opt,name=actor,proto3" json:"actor,omitempty"` // see PutSubscription
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -134,6 +135,13 @@ func (x *RequestSubscription) GetMessage() string {
 	return ""
 }
 
+func (x *RequestSubscription) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
 // PutSubscription stores the decision of an API's developer. It creates a subscription if expect is 0. Otherwise it
 // replaces the record, which must have the generation expect. A block with expect 0 also blocks a subscription that exists,
 // and changes nothing else of it.
@@ -142,6 +150,7 @@ type PutSubscription struct {
 	Subscription      *state.Subscription    `protobuf:"bytes,1,opt,name=subscription,proto3" json:"subscription,omitempty"`
 	Expect            uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	IgnoreDeprecation bool                   `protobuf:"varint,3,opt,name=ignore_deprecation,json=ignoreDeprecation,proto3" json:"ignore_deprecation,omitempty"` // the holder is no new subscriber, but comes along from another system
+	Actor             string                 `protobuf:"bytes,460,opt,name=actor,proto3" json:"actor,omitempty"`                                                 // as the audit log names her; "": a grant is not noted
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -195,6 +204,13 @@ func (x *PutSubscription) GetIgnoreDeprecation() bool {
 		return x.IgnoreDeprecation
 	}
 	return false
+}
+
+func (x *PutSubscription) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
 }
 
 // DeleteSubscription deletes a subscription. Its generation must equal expect, unless expect is 0.
@@ -278,7 +294,7 @@ var File_fsm_command_subscriptions_proto protoreflect.FileDescriptor
 
 const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\n" +
-	"\x1ffsm/command/subscriptions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\"\xa5\x02\n" +
+	"\x1ffsm/command/subscriptions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\x1a\x17fsm/state/options.proto\"\xc2\x02\n" +
 	"\x13RequestSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12 \n" +
@@ -288,11 +304,13 @@ const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\fnames_scopes\x18\x06 \x01(\bR\vnamesScopes\x12\x16\n" +
 	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1c\n" +
 	"\trequester\x18\b \x01(\tR\trequester\x12\x18\n" +
-	"\amessage\x18\t \x01(\tR\amessage:\t\x88\xb5\x18x\x92\xb5\x18\x01\x06\"\xa7\x01\n" +
+	"\amessage\x18\t \x01(\tR\amessage\x12\x1b\n" +
+	"\x05actor\x18\xcc\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x05actor:\t\x88\xb5\x18x\x92\xb5\x18\x01\x06\"\xc4\x01\n" +
 	"\x0fPutSubscription\x12B\n" +
 	"\fsubscription\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12-\n" +
-	"\x12ignore_deprecation\x18\x03 \x01(\bR\x11ignoreDeprecation:\t\x88\xb5\x18y\x92\xb5\x18\x01\x05\"\xa2\x01\n" +
+	"\x12ignore_deprecation\x18\x03 \x01(\bR\x11ignoreDeprecation\x12\x1b\n" +
+	"\x05actor\x18\xcc\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x05actor:\t\x88\xb5\x18y\x92\xb5\x18\x01\x05\"\xa2\x01\n" +
 	"\x12DeleteSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +

@@ -258,6 +258,11 @@ func (c *Caller) CountsScope(api, name string) bool {
 	return !named.HasScope(name) || c.findsOpen(named) || c.hasScopeAt(api, name)
 }
 
+// CountsSubscribedScope is CountsScope for a caller to whom the API is not open, although it may be to others.
+func (c *Caller) CountsSubscribedScope(api, name string) bool {
+	return !c.v.ScopesOfAPI(c.tenant, api).HasScope(name) || c.hasScopeAt(api, name)
+}
+
 func (c *Caller) hasScopeAt(api, name string) bool {
 	scope := c.v.Scope(c.tenant, name)
 	return slices.ContainsFunc(c.Holders, func(holder string) bool {

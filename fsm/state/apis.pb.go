@@ -1479,25 +1479,28 @@ func (x *Terms) GetScopes() []string {
 // Subscription lets an application, or a client that has none, call an API. It is what was granted, what is asked, and
 // whether it is blocked.
 type Subscription struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
-	Holder        string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // see package subscription
-	Granted       *Terms                 `protobuf:"bytes,4,opt,name=granted,proto3" json:"granted,omitempty"`
-	ByApprover    bool                   `protobuf:"varint,5,opt,name=by_approver,json=byApprover,proto3" json:"by_approver,omitempty"` // and not by the API's own rule, which therefore adds nothing
-	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`                                // the grant lasts while the application's owner has this role
-	Plan          string                 `protobuf:"bytes,7,opt,name=plan,proto3" json:"plan,omitempty"`                                // the approver's pick; the API's default counts unless the API offers this one
-	Asked         *Terms                 `protobuf:"bytes,8,opt,name=asked,proto3" json:"asked,omitempty"`                              // the request that waits; an approval adds it to what is granted
-	Revised       bool                   `protobuf:"varint,9,opt,name=revised,proto3" json:"revised,omitempty"`                         // the request replaces another, so an approver may not have seen it
-	Requester     string                 `protobuf:"bytes,10,opt,name=requester,proto3" json:"requester,omitempty"`                     // who has last asked, in the form of Application.owner
-	Message       string                 `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`                         // hers, for the approver
-	Reason        string                 `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`                           // the approver's, for declining that request
-	Blocked       bool                   `protobuf:"varint,13,opt,name=blocked,proto3" json:"blocked,omitempty"`
-	PassedFrom    string                 `protobuf:"bytes,14,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"` // for a client's block: the application, as a holder, from which it has it
-	ResetAt       int64                  `protobuf:"varint,15,opt,name=reset_at,json=resetAt,proto3" json:"reset_at,omitempty"`         // when its counts were last reset; set by the state machine
-	CreatedAt     int64                  `protobuf:"varint,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt     int64                  `protobuf:"varint,17,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,18,opt,name=generation,proto3" json:"generation,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Tenant     string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Api        string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	Holder     string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // see package subscription
+	Granted    *Terms                 `protobuf:"bytes,4,opt,name=granted,proto3" json:"granted,omitempty"`
+	ByApprover bool                   `protobuf:"varint,5,opt,name=by_approver,json=byApprover,proto3" json:"by_approver,omitempty"` // and not by the API's own rule, which therefore adds nothing
+	Role       string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`                                // the grant lasts while the application's owner has this role
+	Plan       string                 `protobuf:"bytes,7,opt,name=plan,proto3" json:"plan,omitempty"`                                // the approver's pick; the API's default counts unless the API offers this one
+	// The state machine notes the last decision that has given more. A grant from before feature level 2 has neither.
+	Approver      string `protobuf:"bytes,460,opt,name=approver,proto3" json:"approver,omitempty"` // as the audit log names her; "": the API's rule
+	GrantedAt     int64  `protobuf:"varint,461,opt,name=granted_at,json=grantedAt,proto3" json:"granted_at,omitempty"`
+	Asked         *Terms `protobuf:"bytes,8,opt,name=asked,proto3" json:"asked,omitempty"`          // the request that waits; an approval adds it to what is granted
+	Revised       bool   `protobuf:"varint,9,opt,name=revised,proto3" json:"revised,omitempty"`     // the request replaces another, so an approver may not have seen it
+	Requester     string `protobuf:"bytes,10,opt,name=requester,proto3" json:"requester,omitempty"` // who has last asked, in the form of Application.owner
+	Message       string `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`     // hers, for the approver
+	Reason        string `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`       // the approver's, for declining that request
+	Blocked       bool   `protobuf:"varint,13,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	PassedFrom    string `protobuf:"bytes,14,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"` // for a client's block: the application, as a holder, from which it has it
+	ResetAt       int64  `protobuf:"varint,15,opt,name=reset_at,json=resetAt,proto3" json:"reset_at,omitempty"`         // when its counts were last reset; set by the state machine
+	CreatedAt     int64  `protobuf:"varint,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64  `protobuf:"varint,17,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64 `protobuf:"varint,18,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1579,6 +1582,20 @@ func (x *Subscription) GetPlan() string {
 		return x.Plan
 	}
 	return ""
+}
+
+func (x *Subscription) GetApprover() string {
+	if x != nil {
+		return x.Approver
+	}
+	return ""
+}
+
+func (x *Subscription) GetGrantedAt() int64 {
+	if x != nil {
+		return x.GrantedAt
+	}
+	return 0
 }
 
 func (x *Subscription) GetAsked() *Terms {
@@ -1957,7 +1974,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x05Terms\x12'\n" +
 	"\fsandbox_only\x18\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\vsandboxOnly\x12\x18\n" +
 	"\alimited\x18\x02 \x01(\bR\alimited\x12\x1c\n" +
-	"\x06scopes\x18\x03 \x03(\tB\x04\xc0\xb5\x18\x04R\x06scopes\"\xb1\x04\n" +
+	"\x06scopes\x18\x03 \x03(\tB\x04\xc0\xb5\x18\x04R\x06scopes\"\x82\x05\n" +
 	"\fSubscription\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x16\n" +
 	"\x03api\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x03api\x12\x1c\n" +
@@ -1966,7 +1983,10 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\vby_approver\x18\x05 \x01(\bR\n" +
 	"byApprover\x12\x12\n" +
 	"\x04role\x18\x06 \x01(\tR\x04role\x12\x12\n" +
-	"\x04plan\x18\a \x01(\tR\x04plan\x12-\n" +
+	"\x04plan\x18\a \x01(\tR\x04plan\x12%\n" +
+	"\bapprover\x18\xcc\x03 \x01(\tB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\bapprover\x12(\n" +
+	"\n" +
+	"granted_at\x18\xcd\x03 \x01(\x03B\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\tgrantedAt\x12-\n" +
 	"\x05asked\x18\b \x01(\v2\x17.keyraft.state.v1.TermsR\x05asked\x12\x18\n" +
 	"\arevised\x18\t \x01(\bR\arevised\x12\x1c\n" +
 	"\trequester\x18\n" +

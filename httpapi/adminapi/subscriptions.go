@@ -51,7 +51,7 @@ func (a *api) subscriptionEndpoints() []endpoint {
 			e.timeout = a.WriteTimeout + maxReceiptTimeout + 2*time.Second
 		}
 	}
-	return all
+	return append(all, a.accessReportEndpoint())
 }
 
 // mayDecideFor reports whether the caller may see and decide the subscriptions to an API.
@@ -177,7 +177,7 @@ func (a *api) createSubscription(r *request) error {
 		return err
 	}
 
-	c := &command.PutSubscription{Subscription: s}
+	c := &command.PutSubscription{Subscription: s, Actor: applications.ActorFor(r.ctx, r.view)}
 	if c.IgnoreDeprecation, err = r.boolParam(ignoreDeprecationParam); err != nil {
 		return err
 	}
@@ -327,7 +327,8 @@ func (a *api) replaceSubscription(r *request, old, next *state.Subscription, exp
 			return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, unblock it")
 		}
 	}
-	return a.commitSubscription(r, fasthttp.StatusOK, &command.PutSubscription{Subscription: next, Expect: expect}, next)
+	c := &command.PutSubscription{Subscription: next, Expect: expect, Actor: applications.ActorFor(r.ctx, r.view)}
+	return a.commitSubscription(r, fasthttp.StatusOK, c, next)
 }
 
 func (a *api) deleteSubscription(r *request) error {

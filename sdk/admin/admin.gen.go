@@ -649,6 +649,53 @@ type AccessChanges struct {
 	NeedsConfirmation bool `json:"needs_confirmation"`
 }
 
+// AccessReport defines model for AccessReport.
+type AccessReport struct {
+	API   string            `json:"api"`
+	Items []AccessReportRow `json:"items"`
+}
+
+// AccessReportRow A caller that can pass at least one operation.
+type AccessReportRow struct {
+	// APIKey The ID of an API key
+	APIKey      string `json:"api_key,omitzero"`
+	Application string `json:"application,omitzero"`
+
+	// ApprovedBy As the audit log names her
+	ApprovedBy string `json:"approved_by,omitzero"`
+	ClientID   string `json:"client_id,omitzero"`
+	GrantedAt  *int64 `json:"granted_at,omitzero"`
+
+	// GrantedBy `rule` is the API's self-service, and `open` means that it needs no subscription
+	GrantedBy  string `json:"granted_by"`
+	KeyManager string `json:"key_manager,omitzero"`
+	KeyType    string `json:"key_type,omitzero"`
+
+	// Kind `application` is a subscriber that has no key yet, `other_clients` stands for those of a key manager that Keyraft does not know, and `anonymous` for callers of public operations
+	Kind string `json:"kind"`
+
+	// LastUsedAt The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type
+	LastUsedAt *int64 `json:"last_used_at,omitzero"`
+
+	// LastUsedWithin The period that begins at `last_used_at`. `never` covers 24 months, and `unknown` is for callers that gateways do not count one by one
+	LastUsedWithin string `json:"last_used_within"`
+
+	// Name Of its application, or else of the client
+	Name string `json:"name,omitzero"`
+
+	// Owner Of its application or agent
+	Owner string `json:"owner,omitzero"`
+
+	// Plan The plan that limits it
+	Plan string `json:"plan,omitzero"`
+
+	// Scopes Those of the API's scopes that count in a token for itself
+	Scopes []string `json:"scopes"`
+
+	// UserScopes Those that count in the token of a user who has the roles for them
+	UserScopes []string `json:"user_scopes"`
+}
+
 // AdmitRequest defines model for AdmitRequest.
 type AdmitRequest struct {
 	// NodeID 1 to 64 characters from a-z, 0-9 and hyphen
@@ -4875,15 +4922,21 @@ type Subscription struct {
 	// Application Its ID
 	Application     string `json:"application,omitzero"`
 	ApplicationName string `json:"application_name,omitzero"`
-	ClientID        string `json:"client_id,omitzero"`
-	Complete        *bool  `json:"complete,omitzero"`
-	CreatedAt       int64  `json:"created_at"`
+
+	// ApprovedBy The approver who has last given more, as the audit log names her. Absent for a grant from before feature level 2
+	ApprovedBy string `json:"approved_by,omitzero"`
+	ClientID   string `json:"client_id,omitzero"`
+	Complete   *bool  `json:"complete,omitzero"`
+	CreatedAt  int64  `json:"created_at"`
 
 	// EffectivePlan A plan that counts for a subscription, or that an API offers.
 	EffectivePlan PlanLimits `json:"effective_plan,omitzero"`
 
 	// Generation The version number in the ETag. Send it as `If-Match` to decide about the version that you have seen
 	Generation int64 `json:"generation"`
+
+	// GrantedAt When it was last given more. Absent if that is not known
+	GrantedAt *int64 `json:"granted_at,omitzero"`
 
 	// GrantedBy Who has set what is granted. `rule` is the API's self-service. Absent if nothing is granted
 	GrantedBy string `json:"granted_by,omitzero"`
@@ -5876,6 +5929,15 @@ type TestMailRequest struct {
 	To string `json:"to"`
 }
 
+// TestTokenRequest defines model for TestTokenRequest.
+type TestTokenRequest struct {
+	Audience []string `json:"audience,omitzero"`
+	Scope    string   `json:"scope,omitzero"`
+
+	// User The ID of a user, or `@` and a name
+	User string `json:"user"`
+}
+
 // TokenPreview defines model for TokenPreview.
 type TokenPreview struct {
 	AccessToken   map[string]any `json:"access_token"`
@@ -6583,6 +6645,15 @@ type UserStoreMembers struct {
 	UserFilter string `json:"user_filter,omitzero"`
 }
 
+// UserTestToken defines model for UserTestToken.
+type UserTestToken struct {
+	AccessToken string `json:"access_token"`
+	ExpiresIn   int64  `json:"expires_in"`
+	IDToken     string `json:"id_token,omitzero"`
+	Scope       string `json:"scope,omitzero"`
+	TokenType   string `json:"token_type"`
+}
+
 // Webhook defines model for Webhook.
 type Webhook struct {
 	// CaCertificates CA certificates in PEM format. They replace the system's CAs in calls to the receiver
@@ -6885,6 +6956,11 @@ type ListAPIsParams struct {
 type DeleteAPIParams struct {
 	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
+}
+
+// GetAPIAccessParams defines parameters for GetAPIAccess.
+type GetAPIAccessParams struct {
+	Format string `form:"format,omitempty" json:"format,omitzero"`
 }
 
 // GetAPIStatementParams defines parameters for GetAPIStatement.
@@ -7900,6 +7976,16 @@ func ReplaceAPI(id string, body APIMembers) Call[API] {
 	return Call[API]{req}
 }
 
+// GetAPIAccess is GET /admin/v1/apis/{id}/access: Report who may call an API, with which scopes and plan, who granted that, and when it was last used.
+func GetAPIAccess(id string, params *GetAPIAccessParams) Call[AccessReport] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/apis/" + segment0 + "/access"}
+	if params != nil {
+		setQuery(&req, "format", params.Format)
+	}
+	return Call[AccessReport]{req}
+}
+
 // GetAPIConfirmation is GET /admin/v1/apis/{id}/confirmation: Show what an administrator has to confirm of an API.
 func GetAPIConfirmation(id string) Call[APIConfirmation] {
 	segment0 := EscapeName(id)
@@ -8112,6 +8198,13 @@ func RotateClientSecret(id string, body RotateSecretRequest) Call[ClientWithSecr
 	segment0 := escapeClientID(id)
 	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/secret", Body: body}
 	return Call[ClientWithSecret]{req}
+}
+
+// IssueTestToken is POST /admin/v1/clients/{id}/test-token: Issue a user's token without her login, at a development node.
+func IssueTestToken(id string, body TestTokenRequest) Call[UserTestToken] {
+	segment0 := escapeClientID(id)
+	req := Request{Method: "POST", Path: "/admin/v1/clients/" + segment0 + "/test-token", Body: body}
+	return Call[UserTestToken]{req}
 }
 
 // PreviewTokens is POST /admin/v1/clients/{id}/token-preview: Show the claims that a client would get.
@@ -8719,6 +8812,13 @@ func BeginCheckSignIn(id string, body CheckSignInRequest) Call[CheckSignIn] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/key-managers/" + segment0 + "/check/sign-in", Body: body}
 	return Call[CheckSignIn]{req}
+}
+
+// RediscoverKeyManager is GET /admin/v1/key-managers/{id}/discovery: Read what the discovery document of a stored key manager gives today.
+func RediscoverKeyManager(id string) Call[DiscoveredKeyManager] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/key-managers/" + segment0 + "/discovery"}
+	return Call[DiscoveredKeyManager]{req}
 }
 
 // CreateNotifyCredential is POST /admin/v1/key-managers/{id}/notify-credential: Create the credential that a key manager uses to report revocations.

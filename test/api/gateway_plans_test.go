@@ -289,6 +289,8 @@ func (h *openAPISuite) checkPlanRoutes() {
 	h.checkAdmin("GET", "apis/nothing/usage", nil, 404)
 	h.checkAdmin("GET", "apis/metered/statement?month="+time.Now().UTC().Format("2006-01"), nil, 200)
 	h.checkAdmin("GET", "apis/metered/statement?month=January", nil, 400)
+	h.checkAdmin("GET", "apis/metered/access", nil, 200)
+	h.checkAdmin("GET", "apis/metered/access?format=xml", nil, 400)
 	h.checkAdmin("GET", "usage/deleted-apis", nil, 200)
 	h.checkAdmin("GET", "usage/deleted-apis?limit=x", nil, 400)
 	h.checkAdmin("POST", one+"/reset", nil, 204)

@@ -52,7 +52,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 
 	cmd := kind.buildCommand(dial)
 	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIVersionCommand(kind, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))
-	cmd.AddCommand(newAPIDeprecateCommand(kind, dial))
+	cmd.AddCommand(newAPIDeprecateCommand(kind, dial), newAPIAccessCommand(dial))
 	return cmd
 }
 
