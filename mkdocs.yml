@@ -45,6 +45,7 @@ nav:
       - guides/applications/client-documents.md
       - guides/applications/bound-tokens.md
       - guides/applications/password-grant.md
+      - guides/applications/integration-tests.md
   - APIs:
       - guides/apis/apis.md
       - guides/apis/subscriptions.md
@@ -141,6 +142,7 @@ nav:
       - operate/tenants.md
       - operate/admin-access.md
       - operate/apply.md
+      - operate/apply-in-ci.md
       - operate/monitor.md
       - operate/audit.md
       - operate/webhooks.md

@@ -31,6 +31,12 @@ func needsConnector(m *state.KeyManager) bool {
 	return managesClients || m.GetTokenGeneration() || findIntrospectionUse(m) != ""
 }
 
+// NeedsConnection reports whether the connector of this type can do nothing without connection settings.
+func (r *Registry) NeedsConnection(kind string) bool {
+	vendor, _ := r.Vendor(kind)
+	return slices.ContainsFunc(vendor.Connection, func(f Field) bool { return f.Required && len(f.Default) == 0 })
+}
+
 // admitConnection validates m's connection settings against the vendor's field definitions and encrypts the
 // secrets. Omitted secrets are copied from old. It also builds the connector to detect missing settings.
 func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) error {

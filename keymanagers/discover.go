@@ -67,6 +67,39 @@ type Discovered struct {
 // issuer. kind is the vendor type, or "" to detect it. The draft holds no TLS settings. Errors are *validation.FieldError,
 // or *TargetError if the fetch fails.
 func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind string, tls servertls.Settings) (*Discovered, error) {
+	draft := &state.KeyManager{}
+	if err := r.SetTLS(v, nil, draft, tls, false); err != nil {
+		return nil, err
+	}
+	return r.discoverWith(ctx, v, location, kind, draft)
+}
+
+// Rediscover is Discover for a stored key manager, with its TLS settings. It begins at the issuer unless the document lies elsewhere.
+// The draft lacks the one of the two at which it has begun, since the document does not vouch for that.
+func (r *Registry) Rediscover(ctx context.Context, v *state.View, m *state.KeyManager) (*Discovered, error) {
+	liesElsewhere := m.GetWellKnownUrl() != "" && !slices.Contains(documentsOf(m.GetIssuer()), m.GetWellKnownUrl())
+	location := m.GetIssuer()
+	if liesElsewhere {
+		location = m.GetWellKnownUrl()
+	}
+	d, err := r.discoverWith(ctx, v, location, m.GetType(), m)
+	if err != nil {
+		return nil, err
+	}
+
+	switch {
+	case liesElsewhere:
+		d.KeyManager.WellKnownUrl = ""
+	case d.KeyManager.GetIssuer() != location:
+		return nil, &TargetError{Field: "issuer", Detail: "the discovery document there is that of another issuer"}
+	default:
+		d.KeyManager.Issuer = ""
+	}
+	return d, nil
+}
+
+// discoverWith reads the document with the TLS settings of draft.
+func (r *Registry) discoverWith(ctx context.Context, v *state.View, location, kind string, draft *state.KeyManager) (*Discovered, error) {
 	if location == "" {
 		return nil, validation.Errorf("url", "the issuer, or the URL of the discovery document, is needed")
 	}
@@ -80,10 +113,6 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 		return nil, validation.Errorf("type", "%s", r.typeHint(kind))
 	}
 
-	draft := &state.KeyManager{}
-	if err := r.SetTLS(v, nil, draft, tls, false); err != nil {
-		return nil, err
-	}
 	client, err := r.ClientFor(v, draft)
 	if err != nil {
 		return nil, err

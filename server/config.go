@@ -44,6 +44,9 @@ type Config struct {
 	// Hooks lets the simulation replace the network and the disk.
 	Hooks Hooks
 
+	// Seed, if set, fills a development node through its admin API before the node is ready. An error ends the node.
+	Seed func(context.Context, DevAccess) error
+
 	// LibraryMetrics, if set, is exported with the node's metrics. Raft and memberlist report to one sink for
 	// the whole process, so only the program can collect their series.
 	LibraryMetrics prometheus.Collector

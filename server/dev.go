@@ -12,8 +12,19 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/tokens"
 )
+
+// prepareDev gives a development node what it offers at its start. It does nothing at any other node.
+func (s *Server) prepareDev(ctx context.Context) error {
+	if s.cfg.Dev && s.creds.AdminToken != "" && !s.node.IsStranded() {
+		if err := s.seedDev(ctx); err != nil {
+			return err
+		}
+	}
+	return s.runSeed(ctx)
+}
 
 // seedDev creates the demo client and gateway credential for --dev, unless they exist.
 func (s *Server) seedDev(ctx context.Context) error {
@@ -34,6 +45,32 @@ func (s *Server) seedDev(ctx context.Context) error {
 		}
 		return s.saveDev()
 	}
+	return nil
+}
+
+// DevAccess says how to reach the admin API of a development node.
+type DevAccess struct {
+	URL, AdminToken string
+	CACert          string // the path of the certificate; "" without TLS
+}
+
+// runSeed calls Config.Seed. Until that has ended, /readyz fails.
+func (s *Server) runSeed(ctx context.Context) error {
+	if s.cfg.Seed == nil {
+		return nil
+	}
+	if s.creds.AdminToken == "" {
+		return config.NewError("apply", "needs a data folder that --dev has created", "name an empty folder with --data-dir")
+	}
+
+	at := DevAccess{URL: s.dialableURL(), AdminToken: s.creds.AdminToken, CACert: s.cfg.TLS.CertFile}
+	if s.cfg.DevTLS {
+		at.CACert = filepath.Join(s.cfg.Data, devCertFile)
+	}
+	if err := s.cfg.Seed(ctx, at); err != nil {
+		return err
+	}
+	s.isSeeded.Store(true)
 	return nil
 }
 

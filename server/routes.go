@@ -165,7 +165,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		DryRuns: &adminapi.DryRuns{Fork: fork, View: s.View, Callers: s.newCallerFinder()},
 
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations,
-		Origins: origins, Backups: &s.Backups, Pipeline: s.Pipeline,
+		Origins: origins, Backups: &s.Backups, Pipeline: s.Pipeline, IsDev: s.cfg.Dev,
 		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys,
 		Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(), SettleKeys: s.settleTenantKeys,
 		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets,
@@ -257,6 +257,9 @@ func (s *Server) checkRunning() error {
 func (s *Server) checkState() error {
 	if err := s.checkPeersAsked(); err != nil {
 		return err
+	}
+	if s.cfg.Seed != nil && !s.isSeeded.Load() {
+		return errors.New("this node is still applying its files")
 	}
 	return s.node.CheckReady()
 }

@@ -67,6 +67,7 @@ type Server struct {
 
 	isStopping atomic.Bool // set when shutdown_delay begins
 	isFounding atomic.Bool // set while a new cluster waits to be claimed
+	isSeeded   atomic.Bool // set once Config.Seed has succeeded
 
 	api               net.Listener
 	ops               net.Listener // nil if disabled
@@ -570,10 +571,8 @@ func (s *Server) becomeReady(ctx context.Context) error {
 	if err := s.updateIssuer(ctx); err != nil {
 		return err
 	}
-	if s.cfg.Dev && s.creds.AdminToken != "" && !s.node.IsStranded() {
-		if err := s.seedDev(ctx); err != nil {
-			return err
-		}
+	if err := s.prepareDev(ctx); err != nil {
+		return err
 	}
 	return s.printReady()
 }

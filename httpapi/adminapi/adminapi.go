@@ -105,6 +105,9 @@ type Deps struct {
 	// SettleKeys, if set, publishes the signing keys that a tenant needs after a change of its settings.
 	SettleKeys func(ctx context.Context, tenant string)
 
+	// IsDev says that the node runs with --dev, and so issues tokens for users who have not signed in.
+	IsDev bool
+
 	Now      func() time.Time
 	Cluster  Cluster
 	Gateways Gateways

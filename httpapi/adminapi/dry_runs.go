@@ -43,6 +43,7 @@ var dryRunPaths = []string{
 	"/admin/v1/agents", "/admin/v1/apis", "/admin/v1/clients", "/admin/v1/connectors", "/admin/v1/cross-app-rules",
 	"/admin/v1/gateways", "/admin/v1/groups", "/admin/v1/plans", apiImportsPath,
 	"/admin/v1/identity-providers", "/admin/v1/kerberos-realms", "/admin/v1/key-managers", "/admin/v1/ownerships",
+	"/admin/v1/key-managers/discover",
 	"/admin/v1/registration-policy", "/admin/v1/registrations/preview", "/admin/v1/roles", "/admin/v1/scopes",
 	"/admin/v1/service-providers", "/admin/v1/subscriptions", "/admin/v1/tenants", "/admin/v1/trusted-issuers",
 	"/admin/v1/user-stores", "/admin/v1/users", "/admin/v1/webhooks",

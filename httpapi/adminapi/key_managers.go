@@ -31,6 +31,7 @@ func (a *api) keyManagerEndpoints() []endpoint {
 	g.issuers = func(in *keyManagerBody) []string { return in.record.AllIssuers() }
 	return slices.Concat(g.buildEndpoints(a), []endpoint{
 		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, serve: a.discoverKeyManager},
+		{method: "GET", path: itemPath + "/discovery", tenanted: true, timeout: checkTimeout, serve: a.rediscoverKeyManager},
 		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: keymanagers.CheckTimeout, serve: a.checkKeyManagerServer},
 		{method: "POST", path: itemPath + "/check/sign-in", tenanted: true, timeout: keymanagers.CheckTimeout, serve: a.beginCheckSignIn},
 		{
@@ -109,6 +110,10 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 	m, err := in.keyManager(r.tenant, name)
 	if err != nil {
 		return err
+	}
+	if len(in.Connection) == 0 && old.GetConnection() == nil && a.KeyManagers.NeedsConnection(in.Type) {
+		m.Registration, m.TokenGeneration = isTrue(in.Registration, false), isTrue(in.TokenGeneration, false)
+		m.OutOfBand = isTrue(in.OutOfBand, false)
 	}
 	if err := a.KeyManagers.SetTLS(r.view, old, m, in.Settings, in.Signals.AddsAddress(old.GetSignals())); err != nil {
 		return err
@@ -216,4 +221,26 @@ func (a *api) discoverKeyManager(r *request) error {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, out)
+}
+
+// rediscoverKeyManager shows what the server of a stored key manager publishes today, without the member by which it was found.
+func (a *api) rediscoverKeyManager(r *request) error {
+	name, err := r.pathName()
+	if err != nil {
+		return err
+	}
+	m, ok := a.KeyManagers.Get(r.view, r.tenant, name)
+	if !ok || name == match.Resident {
+		return notFound("there is no such key manager of another server")
+	}
+
+	found, err := a.KeyManagers.Rediscover(r.ctx, r.view, m)
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, struct {
+		keyManagerBody
+		Recognised string   `json:"recognised"`
+		Warnings   []string `json:"warnings"`
+	}{a.keyManagerBodyOf(found.KeyManager), found.Recognised, access.NonNil(found.Warnings)})
 }

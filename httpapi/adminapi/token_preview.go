@@ -27,25 +27,35 @@ func (a *api) previewTokens(r *request) error {
 		return err
 	}
 
-	var user *state.User
-	if name, isName := strings.CutPrefix(in.User, "@"); isName {
-		user, err = a.userByName(r, name)
-	} else if in.User != "" && len(in.User) <= maxNameLength {
-		user, err = r.view.User(r.tenant, in.User)
-	}
+	user, err := a.findTokenUser(r, in.User)
 	if err != nil {
 		return err
-	}
-	if in.User != "" && user == nil {
-		return invalidField("user", "there is no such user")
 	}
 
 	preview, err := a.Pipeline.PreviewTokens(r.ctx, r.view, client, user, in.Scope)
-	if refusal, ok := errors.AsType[*oauth.Error](err); ok { // its own status, such as 401, would seem to be about the caller
-		return invalidField("", "the token endpoint would refuse this request: %v", refusal)
-	}
 	if err != nil {
-		return err
+		return explainTokenRefusal(err)
 	}
 	return httpapi.WriteJSON(r.RequestCtx, fasthttp.StatusOK, preview)
+}
+
+// findTokenUser returns the user with an ID, or with the name after an @. It returns nil for "".
+func (a *api) findTokenUser(r *request, named string) (user *state.User, err error) {
+	if name, isName := strings.CutPrefix(named, "@"); isName {
+		user, err = a.userByName(r, name)
+	} else if named != "" && len(named) <= maxNameLength {
+		user, err = r.view.User(r.tenant, named)
+	}
+	if err == nil && named != "" && user == nil {
+		return nil, invalidField("user", "there is no such user")
+	}
+	return user, err
+}
+
+// explainTokenRefusal rewords an OAuth error, whose own status, such as 401, would seem to be about the caller.
+func explainTokenRefusal(err error) error {
+	if refusal, ok := errors.AsType[*oauth.Error](err); ok {
+		return invalidField("", "the token endpoint would refuse this request: %v", refusal)
+	}
+	return err
 }

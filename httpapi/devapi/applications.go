@@ -24,7 +24,7 @@ import (
 
 func (a *api) applicationEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: Path, serve: a.createApplication},
+		{method: "POST", path: Path, query: []string{"unowned"}, serve: a.createApplication},
 		{method: "GET", path: Path, query: []string{"limit", "cursor", "search", "suspended"}, serve: a.listApplications},
 		{method: "GET", path: applicationPath, serve: a.getApplication},
 		{method: "PUT", path: applicationPath, serve: a.putApplication},
@@ -249,6 +249,14 @@ func (a *api) createApplication(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
+
+	switch unowned := r.query.Get("unowned"); {
+	case unowned == "true" && r.developer.Admin:
+		r.developer.Owner = ""
+	case unowned != "" && unowned != "false":
+		return httpapi.NewProblem(fasthttp.StatusBadRequest, "invalid_request", "unowned", "true or false, and true only for an administrator")
+	}
+
 	id, err := a.Applications.Create(r.ctx, r.view, r.developer, in.toInput())
 	if err != nil {
 		return err

@@ -24,6 +24,9 @@ type Config struct {
 	NodeID string `key:"node_id" help:"Name of this node in the cluster: 1 to 64 lowercase letters, digits or hyphens. Without node_id, the node generates a name at its first start and saves it in the data folder."`
 	Issuer string `key:"issuer" help:"Issuer URL in tokens (RFC 8414). Set the issuer when you create a cluster; the default is the API address. A joining node uses the cluster's issuer."`
 
+	Apply         []string `key:"apply" help:"In dev mode, folders or files for 'keyraft apply', which the node applies before it is ready. They may also describe test users."`
+	ApplyVarFiles []string `key:"apply_var_file" help:"Files with NAME=VALUE in each line, for the variables in the files of apply."`
+
 	Bootstrap     bool   `key:"bootstrap" help:"Create a new cluster with this node as its first member. A node that already belongs to a cluster ignores bootstrap."`
 	Join          string `key:"join" help:"API address of any member of the cluster to join, as a URL or host:port, or several with commas. A node that already belongs to a cluster ignores join."`
 	JoinToken     Secret `key:"join_token" help:"Single-use token that lets this node join a cluster, from 'keyraft operator join-token'."`

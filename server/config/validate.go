@@ -99,6 +99,12 @@ func (c Config) Validate() error {
 	if c.DevTLS && !c.Dev {
 		k.addError("dev_tls", "is on without dev", "start with --dev, or set tls.cert_file and tls.key_file")
 	}
+	if len(c.Apply) > 0 && (!c.Dev || c.Join != "") {
+		k.addError("apply", "works only at a node with dev that joins no cluster", "start with --dev alone, or run 'keyraft apply' once the node is ready")
+	}
+	if len(c.ApplyVarFiles) > 0 && len(c.Apply) == 0 {
+		k.addError("apply_var_file", "is set without apply", "name the files that have the variables with --apply")
+	}
 	if c.DevTLS && c.TLS.IsEnabled() {
 		k.addError("dev_tls", "is on although tls.cert_file names a certificate", "keep one of the two")
 	}

@@ -1,5 +1,11 @@
 package api
 
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+)
+
 // checkKeyManagers uses the node itself as the external key manager.
 func (h *openAPISuite) checkKeyManagers() {
 	const path = "key-managers"
@@ -19,6 +25,15 @@ func (h *openAPISuite) checkKeyManagers() {
 	h.checkAdmin("POST", path, body, 201)
 	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"name": "x", "type": "oidc"}, 400)
+
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"issuer":"http://%s","jwks_uri":"http://%[1]s/keys"}`, r.Host)
+	}))
+	defer server.Close()
+	h.checkAdmin("POST", path, object{"name": "near", "type": "oidc", "issuer": server.URL, "endpoints": object{"jwks": server.URL}}, 201)
+	h.checkAdmin("GET", path+"/near/discovery", nil, 200)
+	h.checkAdmin("GET", path+"/none/discovery", nil, 404)
+	h.checkAdmin("DELETE", path+"/near?purge=true", nil, 204)
 
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)

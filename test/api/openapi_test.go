@@ -375,6 +375,11 @@ func (h *openAPISuite) checkClients() {
 	h.checkAdmin("POST", "clients/nobody/preview", map[string]any{}, 404)
 	h.checkAdmin("POST", "clients/orders/token-preview", map[string]any{}, 200)
 	h.checkAdmin("POST", "clients/nobody/token-preview", map[string]any{}, 404)
+	h.checkAdmin("POST", "users", object{"username": "tester"}, 201)
+	h.checkAdmin("POST", "clients", object{"client_id": "tested", "grant_types": []string{"authorization_code"},
+		"redirect_uris": []string{"https://shop.example/cb"}}, 201)
+	h.checkAdmin("POST", "clients/tested/test-token", object{"user": "@tester", "scope": "openid"}, 200)
+	h.checkAdmin("POST", "clients/tested/test-token", object{}, 400)
 	h.checkAdmin("POST", "registrations/preview", map[string]any{"client_id": "orders", "grant_types": []string{"implicit"}}, 200)
 	h.checkAdmin("POST", "registrations/preview", map[string]any{"colour": "red"}, 400)
 

@@ -64,6 +64,7 @@ func TestKeycloak(t *testing.T) {
 		s.tellVersionStory(s.builtIn(), server.addTo(s))
 	})
 
+	t.Run("a short folder sets it up", server.testFolder)
 	t.Run("it is both identity provider and key manager", server.testBothRoles)
 	t.Run("a revocation needs no right to its users", server.testWithoutRights)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })

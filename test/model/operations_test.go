@@ -53,7 +53,7 @@ var leftOut = map[string]string{
 		registerClient017 wso2CreateClient wso2CreateScope wso2CreateKeyManager createWSO2Application authorizeByForm
 		pushAuthorizationRequest putRegistrationPolicy putScopesAtKeyManager gatewayReportUsage gatewayRefreshKeys
 		gatewayReportRefusals prepareApplicationKey
-		createOwnership patchOwnership deleteOwnership unlockUser unlockName`,
+		issueTestToken createOwnership patchOwnership deleteOwnership unlockUser unlockName`,
 
 	"It is another door to a change that an action makes": `tokenAtOldPath revokeAtOldPath
 		logoutByFormAlias accountSessions accountConsents replaceUser replaceClient replaceApplication replaceKeyManager

@@ -36,8 +36,9 @@ func (p *Plan) listUnnamedMembers(s *Step, live *stored) []string {
 		paths = append(paths, "certificates.value", "endpoints.jwks")
 	}
 	after := mergePatch(live.members, s.doc.spec)
+	isAsPlanned := func(path string) bool { return valueAt(live.members, path) == valueAt(s.live.members, path) }
 	return slices.DeleteFunc(paths, func(path string) bool {
-		return isEmpty(valueAt(after, path)) || valueAt(s.doc.spec, path) != nil
+		return isEmpty(valueAt(after, path)) || valueAt(s.doc.spec, path) != nil || s.isDiscovered(path) && isAsPlanned(path)
 	})
 }
 

@@ -164,7 +164,13 @@ func (c *cluster) isAdmin(ctx context.Context, tenant string) (bool, error) {
 // listAll reads every page of a list.
 func listAll[T any](ctx context.Context, c *cluster, path string) ([]T, error) {
 	var all []T
-	query := url.Values{"limit": {"200"}} // 200 SAML documents still fit into one response
+	path, filter, _ := strings.Cut(path, "?")
+	query, err := url.ParseQuery(filter)
+	if err != nil {
+		return nil, err
+	}
+
+	query.Set("limit", "200") // 200 SAML documents still fit into one response
 	for {
 		var page struct {
 			Items []T
@@ -343,41 +349,50 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 		return s, nil
 	}
 
-	if c.connectors == nil {
-		err := c.get(ctx, tenantPrefix(d.tenant)+"/admin/v1/connectors", &c.connectors)
-		if hasStatus(err, http.StatusNotFound) { // the tenant does not exist yet, and all tenants have the same types
-			err = c.get(ctx, "/admin/v1/connectors", &c.connectors)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the types of key managers: %w", err)
-		}
+	if err := c.readConnectors(ctx, d.tenant); err != nil {
+		return nil, err
 	}
 
-	if d.spec["connection"] == nil && d.spec["type"] == nil {
-		return s, nil
-	}
+	// Without a type, which discovery or the stored record then gives, the server checks that the fields are of that one.
 	var types []string
+	connection := &schema{Type: "object", Properties: map[string]*schema{}}
 	for _, known := range c.connectors {
-		if types = append(types, known.Type); known.Type != d.spec["type"] {
+		if types = append(types, known.Type); d.spec["type"] != nil && known.Type != d.spec["type"] {
 			continue
 		}
-
-		connection := &schema{Type: "object", Properties: map[string]*schema{}}
 		for _, field := range known.Connection {
-			connection.Properties[field.Name] = &schema{storesText: field.isText() && !field.Secret}
 			if field.Secret {
-				connection.Properties[field.Name].Format = "password"
+				connection.Properties[field.Name] = &schema{Format: "password"}
+			} else if connection.Properties[field.Name] == nil {
+				connection.Properties[field.Name] = &schema{storesText: field.isText()}
 			}
 		}
-		typed := *s
-		typed.Properties = maps.Clone(s.Properties)
-		typed.Properties["connection"] = connection
-		return &typed, nil
+	}
+	if given, _ := d.spec["type"].(string); d.spec["type"] != nil && !slices.Contains(types, given) {
+		problems.add(d.locate("type"), "type: %s", suggest(given, types, "the type of the key manager is needed"))
+		return s, nil
 	}
 
-	given, _ := d.spec["type"].(string)
-	problems.add(d.locate("type"), "type: %s", suggest(given, types, "the type of the key manager is needed"))
-	return s, nil
+	typed := *s
+	typed.Properties = maps.Clone(s.Properties)
+	typed.Properties["connection"] = connection
+	return &typed, nil
+}
+
+// readConnectors fills c.connectors, unless it has done so before.
+func (c *cluster) readConnectors(ctx context.Context, tenant string) error {
+	if c.connectors != nil {
+		return nil
+	}
+
+	err := c.get(ctx, tenantPrefix(tenant)+"/admin/v1/connectors", &c.connectors)
+	if hasStatus(err, http.StatusNotFound) { // the tenant does not exist yet, and all tenants have the same types
+		err = c.get(ctx, "/admin/v1/connectors", &c.connectors)
+	}
+	if err != nil {
+		return fmt.Errorf("read the types of key managers: %w", err)
+	}
+	return nil
 }
 
 // ownership is the server's record of the folder that manages an object.

@@ -213,6 +213,12 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 				members["enabled"] = false
 			}
 
+			if c.isExternalKeyManager() {
+				if err := e.shortenKeyManager(ctx, c.target, members); err != nil {
+					return err
+				}
+			}
+
 			e.addDocument(c.target, members)
 			if c.kind.name != kindAPI {
 				continue

@@ -52,6 +52,7 @@ type document struct {
 	target
 	spec  object
 	file  string
+	root  string         // the folder that the command names, or that of the file which it names
 	lines map[string]int // by the path of a member of spec; "" is the start of the document
 
 	secrets []*secretRef // found by checkDocument, which also puts them into spec
@@ -74,6 +75,8 @@ type Folder struct {
 	owner     string // "" if there is no Owner document
 	ownerAt   string
 	documents []*document
+	users     []*document       // for a development node
+	root      string            // of the documents that are being read
 	kept      map[identity]bool // the objects that Keep documents name
 	tenant    string            // of documents that name none
 	hasFolder bool              // at least one path was a folder
@@ -94,6 +97,10 @@ func Load(paths []string, stdin io.Reader, tenant string, variables Variables) (
 		f.tenant = defaultTenant
 	}
 	for _, path := range paths {
+		f.root = path
+		if info, err := os.Stat(path); err != nil || !info.IsDir() {
+			f.root = filepath.Dir(path)
+		}
 		if path == "-" {
 			f.readStream("stdin", stdin)
 		} else {
@@ -110,7 +117,7 @@ func Load(paths []string, stdin io.Reader, tenant string, variables Variables) (
 		}
 		first[d.identify()] = d
 	}
-	if len(f.problems) == 0 && len(f.documents)+len(f.kept) == 0 && f.owner == "" {
+	if len(f.problems) == 0 && len(f.documents)+len(f.kept)+len(f.users) == 0 && f.owner == "" {
 		f.problems.add(strings.Join(paths, ", "), "no document was found; files must end in .yaml or .yml")
 	}
 	return f, f.problems.orNil()
@@ -156,10 +163,7 @@ func (f *Folder) readPath(path string, depth int) {
 
 // enterFolder reports whether a folder is yet to be read. Links could otherwise lead to it endlessly, or by ever more ways.
 func (f *Folder) enterFolder(path string, depth int) bool {
-	resolved, err := filepath.Abs(path)
-	if err == nil {
-		resolved, err = filepath.EvalSymlinks(resolved)
-	}
+	resolved, err := resolvePath(path)
 	if err != nil {
 		f.problems.add(path, "cannot be read: %v", err)
 		return false
@@ -251,7 +255,7 @@ func (f *Folder) readDocument(file string, n *yaml.Node) {
 	if isBlank(n) { // only comments
 		return
 	}
-	d := &document{file: file, spec: object{}, lines: map[string]int{"": n.Line}}
+	d := &document{file: file, root: f.root, spec: object{}, lines: map[string]int{"": n.Line}}
 	if n.Kind != yaml.MappingNode {
 		f.problems.add(d.locate(""), "a document needs the members kind, name and spec; separate documents with ---")
 		return
@@ -303,6 +307,9 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 		return
 	case kindName == kindKeep:
 		f.addKeep(d)
+		return
+	case kindName == kindUser:
+		f.addTestUser(d)
 		return
 	case d.kind == nil:
 		f.problems.add(at, "kind: %s", suggest(kindName, append(Kinds(), kindOwner, kindKeep), "there is no such kind"))

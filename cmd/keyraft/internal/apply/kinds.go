@@ -43,7 +43,7 @@ const (
 	kindIssuer       = "TrustedIssuer"
 	kindGateway      = "Gateway"
 	kindSubscription = "Subscription"
-	kindUser         = "User" // only the target of a reference
+	kindUser         = "User" // the target of a reference, or a test user
 )
 
 // kind describes one kind of object in the admin API.

@@ -40,6 +40,7 @@ func (p *Plan) awaitUsers(ctx context.Context) error {
 
 // wait plans an API without its owner, and skips any other object.
 func (s *Step) wait(reason string) {
+	s.awaitsUser = true
 	if !s.kind.hasAPIDeveloper() {
 		s.Action = Skip
 		s.doc = nil

@@ -77,3 +77,5 @@ func isSameNumber(a, b json.Number) bool {
 	}
 	return a == b || x == y && math.Abs(x) <= maxExactNumber
 }
+
+func formatInteger(n int64) json.Number { return json.Number(strconv.FormatInt(n, 10)) }

@@ -58,7 +58,16 @@ type Step struct {
 	planned []Change // that the request is made of, if Changes shows their outcome
 	differs bool     // the object does not match its file after the step, and a note says why
 
+	hasOtherCallers bool // of an API: a note names subscribers that the files lack
+	awaitsUser      bool // it lacks its owner, or an object that does
+
+	// Of a key manager whose file has no endpoints.
+	named      []string // the members that the file has itself
+	discovers  bool     // the step takes the endpoints from its server
+	discovered object   // otherwise: what that server publishes; nil if unknown
+
 	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
+	declinesOwner bool // it creates an application, which would otherwise belong to the administrator's access token
 	discardsDraft bool // it changes an API in a way that discards its developer's draft
 	isCopy        bool // it gives a new version a subscription that the files describe only for its predecessor
 
@@ -125,7 +134,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 	}
 	stages := []func(context.Context, *Folder) error{
 		p.checkDocuments, p.readTenants, p.checkRoom, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
-		p.checkSteps, p.planCopiedSubscriptions,
+		p.checkSteps, p.noteOtherCallers, p.planCopiedSubscriptions,
 	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
@@ -260,6 +269,9 @@ func (p *Plan) planDocument(ctx context.Context, s *Step) (err error) {
 	if err := p.checkHandover(ctx, s); err != nil {
 		return err
 	}
+	if err := p.planDiscovery(ctx, s); err != nil {
+		return err
+	}
 	if err := p.resetUnnamed(ctx, s); err != nil {
 		return err
 	}
@@ -290,6 +302,9 @@ func (p *Plan) planChanges(s *Step) {
 	}
 	if s.IsChange() {
 		s.Notes = append(s.Notes, d.notes...)
+	}
+	if s.discovers && s.live != nil {
+		s.addNote("its endpoints and keys become those of the new server")
 	}
 	for _, secret := range s.send {
 		s.Changes = append(s.Changes, Change{Member: secret.member(), Secret: secret.source(), top: secret.path[0]})
@@ -502,6 +517,12 @@ func (p *Plan) DiscardsDraft() bool {
 func (p *Plan) EndsRolesByName() bool {
 	ends := func(c Change) bool { return c.Member == "roles_by_name" && c.From == true }
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Action == Update && slices.ContainsFunc(s.Changes, ends) })
+}
+
+// RemovesSunset reports whether the plan takes back the sunset of an API, which its subscribers have been told.
+func (p *Plan) RemovesSunset() bool {
+	removes := func(c Change) bool { return c.Member == "sunset_at" && !isEmpty(c.From) && isEmpty(c.To) }
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Action == Update && slices.ContainsFunc(s.Changes, removes) })
 }
 
 // ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. With onlyFiles, it leaves out

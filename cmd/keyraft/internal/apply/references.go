@@ -280,10 +280,8 @@ func (p *Plan) checkChange(ctx context.Context, s *Step) error {
 	}
 	switch {
 	case s.kind.name == kindApplication && s.live == nil && p.options.HasAccessToken:
-		isAdmin, err := p.cluster.isAdmin(ctx, s.tenant)
-		if isAdmin {
-			p.problems.add(s.doc.locate(""), "an application that an access token creates gets an owner, so the next run would not find it; use an admin token")
-		}
+		var err error
+		s.declinesOwner, err = p.cluster.isAdmin(ctx, s.tenant)
 		return err
 	case s.kind.name == kindAgent && s.live == nil:
 		isClient, err := p.exists(ctx, s.tenant, kindClient, s.name)

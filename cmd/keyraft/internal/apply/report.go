@@ -38,6 +38,8 @@ func (p *Plan) Describe() string {
 	case p.CountChanges() > 0:
 	case exceptions > 0:
 		return b.String() + "No changes.\n"
+	case slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.hasOtherCallers }):
+		return b.String() + "No changes, but the files do not name all who may call their APIs.\n"
 	default:
 		return b.String() + "No changes: the cluster matches the files.\n"
 	}

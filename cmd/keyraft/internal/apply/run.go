@@ -98,6 +98,9 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 	if s.passesOverBin {
 		r.Path += "?ignore_bin=true"
 	}
+	if s.declinesOwner {
+		r.Path += "?unowned=true"
+	}
 	sent := s.buildCreation(s.send)
 	if s.live != nil || s.first != nil || s.isBuiltIn() {
 		current := s.live
@@ -130,6 +133,11 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 		if s.kind.name == kindPolicy { // it has no PATCH
 			r.Method = http.MethodPut
 			r.Body = mergePatch(current.members, sent)
+		}
+	}
+	if s.discovers {
+		if err := p.discover(ctx, s, sent); err != nil {
+			return nil, nil, err
 		}
 	}
 	if r.Body == nil {

@@ -185,6 +185,7 @@ func (all schemas) checkDocument(d *document, s *schema, problems *Problems) {
 			c.addProblem(name, "the name at the top of the document sets this member; leave it out of spec")
 		}
 	}
+	c.expandShortForms(s, d.spec, "")
 	c.convertScalars(s, d.spec, "", false)
 	c.checkMembers(s, d.spec, nil, "", false)
 	for name, value := range d.spec {

@@ -115,7 +115,11 @@ func (r *secretRef) read(dir string, lookupEnv func(string) (string, bool)) erro
 	if r.env != "" {
 		text, _ = lookupEnv(r.env)
 	} else {
-		data, err := readSecretFile(dir, r.file)
+		path := r.file
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		data, err := readSmallFile(path)
 		if err != nil {
 			return fmt.Errorf("%s cannot be read: %w", r.source(), err)
 		}
@@ -131,10 +135,7 @@ func (r *secretRef) read(dir string, lookupEnv func(string) (string, bool)) erro
 	return nil
 }
 
-func readSecretFile(dir, path string) ([]byte, error) {
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(dir, path)
-	}
+func readSmallFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, errors.Unwrap(err)

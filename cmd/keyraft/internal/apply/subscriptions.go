@@ -50,6 +50,10 @@ func splitSubscriptionName(name string) object {
 
 func describeSubscription(name string) string {
 	members := splitSubscriptionName(name)
+	return "the subscription of " + describeSubscriber(members) + " to API " + formatValue(members["api"])
+}
+
+func describeSubscriber(members object) string {
 	who := "application " + formatValue(members["application"])
 	if members["application"] == nil {
 		who = "client " + formatValue(members["client_id"])
@@ -57,7 +61,7 @@ func describeSubscription(name string) string {
 	if manager := members["key_manager"]; manager != nil && manager != residentManager {
 		who += " at " + formatValue(manager)
 	}
-	return "the subscription of " + who + " to API " + formatValue(members["api"])
+	return who
 }
 
 // addSubscriptionName checks the members that identify a subscription, and gives the document its name.

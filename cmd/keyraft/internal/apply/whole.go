@@ -78,7 +78,7 @@ func (p *Plan) resetMembers(s *Step, spec, live object, parent string) {
 		case s.kind.name == kindGateway && isEmpty(have): // it has no update that could be tried
 		case !s.mayBeFilledIn(path):
 			spec[name] = nil
-		case !p.cluster.isKnownDefault(s, path, have):
+		case !s.isDiscovered(path) && !p.cluster.isKnownDefault(s.live.members["type"], path, have):
 			s.addNote("%s stays %s, which discovery or the check may have filled in; name it in the file to manage it",
 				formatPath(path), formatShort(have))
 		}
@@ -101,8 +101,8 @@ func (s *Step) mayBeFilledIn(path string) bool {
 }
 
 // isKnownDefault reports whether a key manager of this type has the value if nobody sets one.
-func (c *cluster) isKnownDefault(s *Step, path string, value any) bool {
-	i := slices.IndexFunc(c.connectors, func(known connector) bool { return known.Type == s.live.members["type"] })
+func (c *cluster) isKnownDefault(kind any, path string, value any) bool {
+	i := slices.IndexFunc(c.connectors, func(known connector) bool { return known.Type == kind })
 	if i < 0 {
 		return false
 	}

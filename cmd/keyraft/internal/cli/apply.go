@@ -72,12 +72,11 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 		return err
 	}
 
-	variables, err := flags.readVariables()
+	folder, err := flags.load(c, fromFlag(cmd, c, "tenant", "KEYRAFT_TENANT", ""))
 	if err != nil {
 		return err
 	}
-	folder, err := apply.Load(flags.paths, c.In, fromFlag(cmd, c, "tenant", "KEYRAFT_TENANT", ""), variables)
-	if err != nil {
+	if err := folder.RefuseTestUsers(); err != nil {
 		return err
 	}
 
@@ -107,6 +106,14 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 		}
 	}
 	return outcome
+}
+
+func (flags *applyFlags) load(c console, tenant string) (*apply.Folder, error) {
+	variables, err := flags.readVariables()
+	if err != nil {
+		return nil, err
+	}
+	return apply.Load(flags.paths, c.In, tenant, variables)
 }
 
 func (flags *applyFlags) readVariables() (apply.Variables, error) {
@@ -192,6 +199,10 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	if plan.EndsRolesByName() && a.lacksYes() {
 		return errors.New("the plan ends roles_by_name, by which users may lose roles, so nothing was done; " +
 			"add 'roles_by_name: true' to the file, or add --yes")
+	}
+	if plan.RemovesSunset() && a.lacksYes() {
+		return errors.New("the plan removes a sunset that subscribers have been told, so nothing was done; " +
+			"add deprecated and sunset_at to the file, or add --yes")
 	}
 	if plan.OpensSignUp() && a.lacksYes() {
 		return errSignUpNeedsYes

@@ -122,7 +122,7 @@ func checkApplyMistakes(e *applyEnv) {
 		"{kind: Client, name: a, spec: {client_secret: {env: KEYRAFT_TOKEN}}}":                       "variables that start with KEYRAFT_",
 		"{kind: Client, name: a, spec: {client_secret: {env: UNSET}}}":                               "UNSET is missing or empty",
 		"{kind: KeyManager, name: a, spec: {type: okta, connection: {apiKey: " + secretMark + "}}}":  "connection.apiKey: a secret must not be in a file",
-		"{kind: KeyManager, name: a, spec: {connection: {apiKey: " + secretMark + "}}}":              "the type of the key manager is needed",
+		"{kind: KeyManager, name: a, spec: {connection: {apiKey: " + secretMark + "}}}":              "a secret must not be in a file",
 		"{kind: Group, name: a, spec: {roles: [fine, nobody]}}":                                      `there is no role "nobody"`,
 		"{kind: Scope, name: a, spec: {includes: [a]}}":                                              "in a circle",
 		"{kind: Role, name: a, tenant: nowhere}":                                                     `there is no tenant "nowhere"`,

@@ -160,7 +160,7 @@ func resolveNames(cmd *cobra.Command, c console, args []string) (err error) {
 	}
 	resolveBuiltIn(cmd, args)
 
-	actsAsClient := cmd.Flag("client-secret") != nil
+	actsAsClient := cmd.Flag("client-secret") != nil && !cmd.Flags().Changed("user") // an administrator gets a test user's token
 	r := resolver{cmd: cmd, io: c, isOptional: actsAsClient || cmd.Name() == "refusals"}
 	if err := r.resolveSetting(kindTenant, "tenant", "KEYRAFT_TENANT"); err != nil {
 		return err

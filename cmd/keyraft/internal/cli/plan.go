@@ -4,34 +4,32 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // limitFlag is a flag that sets one limit of a plan.
 type limitFlag struct {
 	flag, help, example string
-	periods             map[string]string // by their spellings
+	periods             []plans.Period
 }
 
 var (
-	ratePeriods = map[string]string{
-		"s": "second", "sec": "second", "second": "second", "m": "minute", "min": "minute", "minute": "minute", "h": "hour", "hour": "hour",
-	}
-	quotaPeriods = map[string]string{"d": "day", "day": "day", "mo": "month", "month": "month"}
-
-	limitFlags = []limitFlag{
-		{"rate", "calls in a second, a minute or an hour", "100/s or 600/min", ratePeriods},
-		{"quota", "calls in a day or a month", "1000/day or 50000/month", quotaPeriods},
-		{"model-tokens", "tokens of a model in a day or a month", "50000/day or 1000000/month", quotaPeriods},
-		{"model-token-rate", "tokens of a model in a minute", "20000/min", map[string]string{"m": "minute", "min": "minute", "minute": "minute"}},
-	}
+	ratePeriods  = []plans.Period{plans.Second, plans.Minute, plans.Hour}
+	quotaPeriods = []plans.Period{plans.Day, plans.Month}
 )
+
+var limitFlags = []limitFlag{
+	{"rate", "calls in a second, a minute or an hour", "100/s or 600/min", ratePeriods},
+	{"quota", "calls in a day or a month", "1000/day or 50000/month", quotaPeriods},
+	{"model-tokens", "tokens of a model in a day or a month", "50000/day or 1000000/month", quotaPeriods},
+	{"model-token-rate", "tokens of a model in a minute", "20000/min", []plans.Period{plans.Minute}},
+}
 
 func (f limitFlag) field() string { return strings.ReplaceAll(f.flag, "-", "_") }
 
@@ -40,12 +38,11 @@ func (f limitFlag) parse(text string) (limit any, err error) {
 	if text == "none" {
 		return limit, nil
 	}
-	number, unit, _ := strings.Cut(text, "/")
-	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || n < 1 || f.periods[unit] == "" {
+	parsed, err := plans.ParseLimit(text)
+	if err != nil || !slices.Contains(f.periods, parsed.Per) {
 		return nil, usage.Errorf("--%s %q is no limit; give the %s, such as %s, or none", f.flag, text, f.help, f.example)
 	}
-	return map[string]any{"limit": n, "per": f.periods[unit]}, nil
+	return map[string]any{"limit": parsed.Limit, "per": parsed.Per}, nil
 }
 
 // formatLimit returns a limit as its flag takes it, or "-".

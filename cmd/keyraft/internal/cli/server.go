@@ -110,6 +110,7 @@ Every setting is available as a flag, a KEYRAFT_... variable and a key in the YA
 this order of precedence. Rarely used flags (tokens, keys, limits, storage, raft) are not
 listed here: see 'keyraft config example' or docs/reference/configuration.md.`,
 		Example: `  keyraft server --dev
+  keyraft server --dev --apply config/
   keyraft server --bootstrap --config /etc/keyraft/keyraft.yaml
   keyraft server --join https://node1.example.com:9443 --join-token "$TOKEN" --config /etc/keyraft/keyraft.yaml`,
 		Args: requireArgs(),

@@ -49,15 +49,23 @@ func (f *tokenFlags) buildForm() url.Values {
 func newTokenIssueCommand(c console, dial dialer) *cobra.Command {
 	var auth clientAuth
 	var wanted tokenFlags
+	var user string
 	cmd := &cobra.Command{
 		Use:   "issue",
 		Short: "Get an access token with the client credentials grant",
 		Long: `Get an access token with the client credentials grant (RFC 6749 §4.4). The token goes to
-standard output. Its type, lifetime and scope go to standard error.`,
+standard output. Its type, lifetime and scope go to standard error.
+With --user, it gets the token that the client would get after her login. That needs the
+admin token instead of the client's secret, and works only at a node with --dev.`,
 		Example: "  TOKEN=$(keyraft token issue --client-id orders --client-secret-file orders.secret --scope read)\n" +
-			"  keyraft token issue --client-id orders --private-key orders.pem --key-id k1 --output json",
+			"  keyraft token issue --client-id orders --private-key orders.pem --key-id k1 --output json\n" +
+			"  keyraft token issue --client-id web --user alice",
 		Args: requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			if cmd.Flags().Changed("user") {
+				return issueTestToken(cmd, c, api, user, wanted)
+			}
+
 			form := wanted.buildForm()
 			form.Set("grant_type", "client_credentials")
 			r := request{method: "POST", path: "/oauth2/token", form: form}
@@ -75,7 +83,25 @@ standard output. Its type, lifetime and scope go to standard error.`,
 
 	auth.add(cmd)
 	wanted.add(cmd)
+	cmd.Flags().StringVar(&user, "user", "", "name or ID of a user for whom the client gets the token; only at a node with --dev")
 	return cmd
+}
+
+func issueTestToken(cmd *cobra.Command, c console, api *api, user string, wanted tokenFlags) error {
+	client := fromFlag(cmd, c, "client-id", "KEYRAFT_CLIENT_ID", "")
+	if client == "" {
+		return usage.Errorf("--client-id is missing; name the client that the user signs in to")
+	}
+
+	body := admin.TestTokenRequest{User: user, Scope: strings.Join(wanted.scopes, " ")}
+	if audiences := slices.Concat(wanted.audiences, wanted.resources); len(audiences) > 0 {
+		body.Audience = audiences
+	}
+	answer, err := api.send(cmd.Context(), admin.IssueTestToken(client, body))
+	if err != nil {
+		return err
+	}
+	return printToken(c, api.out, answer)
 }
 
 func printToken(c console, out printer, answer json.RawMessage) error {

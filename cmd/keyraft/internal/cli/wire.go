@@ -24,6 +24,9 @@ import (
 func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config) error) deps {
 	runServer := func(ctx context.Context, cfg config.Config, settings config.Settings, io console) error {
 		node := server.Config{Config: cfg, Origins: settings, Process: newProcess(io, onStart)}
+		if err := prepareApply(io, &node); err != nil {
+			return err
+		}
 		if err := prepareNode(&node); err != nil {
 			return err
 		}

@@ -1,0 +1,136 @@
+package apply
+
+import (
+	"bytes"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/plans"
+	"github.com/keyraft/keyraft/internal/textfile"
+)
+
+// expandShortForms returns v with {file: PATH} replaced by the file's text wherever the schema takes a text, and with a limit such as
+// 10/s replaced by its members.
+func (c checker) expandShortForms(declared *schema, v any, path string) any {
+	s := c.resolve(declared)
+	if s.isSecret() {
+		return v
+	}
+
+	switch v := v.(type) {
+	case string:
+		if per := s.Properties["per"]; per != nil && s.Properties["limit"] != nil {
+			return c.parseLimit(v, per, path)
+		}
+	case []any:
+		chosen, _ := c.choose(s, v)
+		for i, item := range v {
+			v[i] = c.expandShortForms(c.resolve(chosen).Items, item, indexPath(path, i))
+		}
+	case object:
+		if file, isReference := v["file"].(string); isReference && len(v) == 1 && (c.takesOnlyText(s) || strings.HasSuffix(path, "jwks")) {
+			return c.readValueFile(file, s, path)
+		}
+		for name, value := range v {
+			member, isKnown := s.Properties[name]
+			if !isKnown {
+				member = s.Additional.values
+			}
+			v[name] = c.expandShortForms(member, value, joinPath(path, name))
+		}
+	}
+	return v
+}
+
+// takesOnlyText reports whether a member can be a text, and cannot be an object that happens to have the member file.
+func (c checker) takesOnlyText(s *schema) bool {
+	asText, _ := c.choose(s, "")
+	asObject, _ := c.choose(s, object{})
+	return s.storesText || asText != nil && asObject == nil
+}
+
+func (c checker) parseLimit(text string, per *schema, path string) any {
+	limit, err := plans.ParseLimit(text)
+	if err != nil || !slices.Contains(per.Enum, any(string(limit.Per))) {
+		c.addProblem(path, "write a number and a period, as in 100/%s; the periods are %s", per.Enum[0], strings.Join(collectTexts(per.Enum, nil), ", "))
+		return nil
+	}
+	return object{"limit": formatInteger(limit.Limit), "per": string(limit.Per)}
+}
+
+// readValueFile returns the text of a file, or its JSON value for a key set. It returns nil after reporting a problem.
+func (c checker) readValueFile(name string, s *schema, path string) (value any) {
+	text, err := c.readTextFile(name)
+	if err != nil {
+		c.addProblem(path, "the file %s cannot be used: %v", formatPath(name), err)
+		return nil
+	}
+
+	if s.Type == "object" {
+		if decodeJSON([]byte(text), &value) != nil {
+			c.addProblem(path, "the file %s is not JSON", formatPath(name))
+		}
+		return value
+	}
+	if line := strings.TrimRight(text, "\n"); !strings.Contains(line, "\n") {
+		return line
+	}
+	return text
+}
+
+func (d *document) readTextFile(name string) (string, error) {
+	path := filepath.FromSlash(name)
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(d.file), path)
+	}
+	data, err := readSmallFile(path)
+	if err != nil {
+		return "", err
+	}
+	if data, err = textfile.Decode(data); err != nil {
+		return "", err
+	}
+
+	// A plan shows the text, so the author of a pull request could otherwise print the pipeline's secrets.
+	if !isInside(d.root, path) && !hasOnlyCertificates(data) {
+		return "", errors.New("it is hidden or outside the folder, and such a file may hold only certificates; move it into the folder")
+	}
+	if len(bytes.TrimSpace(data)) == 0 {
+		return "", errors.New("it is empty; remove the member for the default")
+	}
+	return strings.ReplaceAll(string(data), "\r\n", "\n"), nil
+}
+
+// isInside reports whether path lies below the folder root, after links, and not in a hidden place such as .git.
+func isInside(root, path string) bool {
+	root, errRoot := resolvePath(root)
+	path, errPath := resolvePath(path)
+	below, err := filepath.Rel(root, path)
+	if errors.Join(errRoot, errPath, err) != nil || !filepath.IsLocal(below) {
+		return false
+	}
+
+	// Kubernetes keeps the files of a ConfigMap in a folder whose name begins with two dots.
+	isHidden := func(name string) bool { return strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "..") }
+	return !slices.ContainsFunc(strings.Split(below, string(filepath.Separator)), isHidden)
+}
+
+func resolvePath(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", fmt.Errorf("find the folder: %w", err)
+	}
+	return filepath.EvalSymlinks(path)
+}
+
+func hasOnlyCertificates(text []byte) bool {
+	var blocks []byte
+	for block, rest := pem.Decode(text); block != nil && block.Type == "CERTIFICATE"; block, rest = pem.Decode(rest) {
+		blocks = append(blocks, pem.EncodeToMemory(block)...)
+	}
+	return len(blocks) > 0 && bytes.Equal(bytes.Join(bytes.Fields(blocks), nil), bytes.Join(bytes.Fields(text), nil))
+}
