@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // loadBackendKeys reads the private keys and the certificates of a PEM file. Without a file, there are none.
@@ -21,7 +21,7 @@ func loadBackendKeys(file string) (keys []crypto.Signer, certificates []*x509.Ce
 	if file == "" {
 		return nil, nil, nil
 	}
-	rest, err := os.ReadFile(file)
+	rest, err := textfile.ReadFile(file)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 const maxCredential = 16 << 10 // bytes
@@ -69,7 +70,7 @@ func (c *Credential) readFile() (string, error) {
 		return "", err
 	}
 	defer func() { _ = file.Close() }()
-	content, err := io.ReadAll(io.LimitReader(file, maxCredential+1))
+	content, err := io.ReadAll(io.LimitReader(textfile.NewReader(file), maxCredential+1))
 	if err != nil {
 		return "", err
 	}

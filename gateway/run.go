@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/gateway/gossip"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/internal/tracing/export"
 	"github.com/keyraft/keyraft/server/config"
@@ -274,7 +274,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 		if certs, err = process.LoadCertFiles(cfg.ClientCertFile, cfg.ClientKeyFile, log); err != nil {
 			return nil, config.NewError("client_cert_file", err.Error(), "give the PEM files of a client certificate and its private key")
 		}
-	} else if _, err := os.ReadFile(cfg.CredentialFile); err != nil {
+	} else if _, err := textfile.ReadFile(cfg.CredentialFile); err != nil {
 		return nil, config.NewError("credential_file", err.Error(), "name the file that contains the credential from 'keyraft gateway register'")
 	}
 
@@ -334,7 +334,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 
 func gossipKey(file string) ([]byte, error) {
 	const fix = "name the file with the gossip_key that came with the credential"
-	raw, err := os.ReadFile(file)
+	raw, err := textfile.ReadFile(file)
 	if err != nil {
 		return nil, config.NewError("gossip_key_file", err.Error(), fix)
 	}

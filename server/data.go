@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -244,7 +245,7 @@ func firstAdminToken(cfg *config.Config, kept string, log *slog.Logger) (token s
 		return seal.NewSecret().Reveal(), nil
 	}
 
-	raw, err := os.ReadFile(cfg.AdminTokenFile)
+	raw, err := textfile.ReadFile(cfg.AdminTokenFile)
 	if errors.Is(err, os.ErrNotExist) {
 		token = kept
 		if token == "" {

@@ -3,9 +3,9 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"os"
 
 	"github.com/keyraft/keyraft/httpapi/adminapi"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/server/process"
 )
 
@@ -19,7 +19,7 @@ func (s *Server) answerCertificates(context.Context, string, []byte) ([]byte, er
 		all = append(all, adminapi.DescribeCertificates("tls_certificate", id, served.Certificate...)...)
 	}
 	for kind, file := range map[string]string{"client_ca": s.cfg.TLS.ClientCAFile, "smtp_ca": s.cfg.SMTP.CAFile} {
-		if text, err := os.ReadFile(file); err == nil {
+		if text, err := textfile.ReadFile(file); err == nil {
 			all = append(all, adminapi.DescribePEM(kind, id, text)...)
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -156,7 +156,7 @@ func joinToken(cfg *config.Config) (key, token string, err error) {
 	key, token = "join_token", cfg.JoinToken.Reveal()
 	if cfg.JoinTokenFile != "" {
 		key = "join_token_file"
-		raw, err := os.ReadFile(cfg.JoinTokenFile)
+		raw, err := textfile.ReadFile(cfg.JoinTokenFile)
 		if err != nil {
 			return "", "", config.NewError(key, "can't be read: "+err.Error(), "name a file with the token on one line")
 		}

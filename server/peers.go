@@ -12,13 +12,13 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/internal/crypto/peerproof"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -175,7 +175,7 @@ func (c *Config) loadPeerKeys(sealing *seal.Keyring) (peerproof.Keys, error) {
 // readJoinSecret reads join_secret_file. No node generates the secret, because all need the same.
 func (c *Config) readJoinSecret() (string, error) {
 	const fix = "with peers, give every node a file with the same secret, such as the output of 'openssl rand -hex 32'"
-	raw, err := os.ReadFile(c.JoinSecretFile)
+	raw, err := textfile.ReadFile(c.JoinSecretFile)
 	if err != nil {
 		return "", config.NewError("join_secret_file", "can't be read: "+err.Error(), fix)
 	}

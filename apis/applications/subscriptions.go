@@ -166,7 +166,7 @@ func ActorFor(ctx context.Context, v *state.View) string {
 	if v.Counters().Level < 2 {
 		return ""
 	}
-	return audit.ActorOf(ctx)
+	return audit.NameActor(ctx)
 }
 
 // DescribeSubscriber is DescribeSubscription for only the members that say whose subscription it is.

@@ -2,7 +2,6 @@ package saml
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -10,10 +9,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/beevik/etree"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // Limits for an XML document, enforced before its tree is built.
@@ -79,24 +79,15 @@ func parse(data []byte, k parseLimits) (*etree.Element, error) {
 // DocumentText returns an XML document as UTF-8, without a byte order mark or surrounding white space.
 // AD FS and Entra ID publish metadata with that mark, and Windows PowerShell saves files as UTF-16.
 func DocumentText(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return decodeASCIIBased(data)
+	text, _ := io.ReadAll(textfile.NewReader(bytes.NewReader(data))) // it reads from memory
+	if bytes.HasSuffix(data, text) {
+		return decodeASCIIBased(text)
 	}
-	units := make([]uint16, 0, len(data)/2)
-	for i := 2; i+1 < len(data); i += 2 {
-		units = append(units, order.Uint16(data[i:]))
+
+	if bytes.HasPrefix(text, []byte("<?xml ")) { // the declaration names the old encoding
+		_, text, _ = bytes.Cut(text, []byte("?>"))
 	}
-	text := string(utf16.Decode(units))
-	if strings.HasPrefix(text, "<?xml ") { // the declaration names the old encoding
-		_, text, _ = strings.Cut(text, "?>")
-	}
-	return strings.TrimSpace(text)
+	return string(bytes.TrimSpace(text))
 }
 
 // decodeASCIIBased is DocumentText without UTF-16, which only metadata files may have. It converts a document that declares

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"sync"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // credential holds the gateway's bearer token. It is reloaded when a node rejects it, so rotation needs no
@@ -39,7 +41,7 @@ func readCredential(file string) (string, error) {
 		return "", fmt.Errorf("gateway: open the credential file: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	b, err := io.ReadAll(io.LimitReader(f, maxCredential+2))
+	b, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), maxCredential+2))
 	if err != nil {
 		return "", fmt.Errorf("gateway: read the credential file: %w", err)
 	}

@@ -25,6 +25,8 @@ import (
 	"time"
 
 	"github.com/wneessen/go-mail"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // The values of Config.Security.
@@ -107,7 +109,7 @@ func New(cfg Config) (*Mailer, error) {
 	}
 
 	if cfg.CAFile != "" {
-		pem, err := os.ReadFile(cfg.CAFile)
+		pem, err := textfile.ReadFile(cfg.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("smtp.ca_file: %w", err)
 		}
@@ -135,7 +137,7 @@ func findFullName(from *netmail.Address) string {
 }
 
 func (m *Mailer) readPassword() (string, error) {
-	text, err := os.ReadFile(m.cfg.PasswordFile)
+	text, err := textfile.ReadFile(m.cfg.PasswordFile)
 	if err != nil {
 		return "", fmt.Errorf("smtp.password_file: %w", err)
 	}

@@ -130,11 +130,11 @@ func (st setting) parse(text string) (reflect.Value, error) {
 	var err error
 	switch st.Type {
 	case "string":
-		value, err = text, oneOf(text, st.OneOf)
+		value, err = matchChoice(text, st.OneOf)
 	case "secret":
 		value = Secret(text)
 	case "bool":
-		if value, err = strconv.ParseBool(text); err != nil {
+		if value, err = strconv.ParseBool(strings.ToLower(text)); err != nil {
 			err = errors.New("is not a boolean; write true or false")
 		}
 	case "number":
@@ -172,11 +172,16 @@ func (st setting) parseLimit(text string) int64 {
 	return v.Int()
 }
 
-func oneOf(text string, allowed []string) error {
-	if len(allowed) == 0 || slices.Contains(allowed, text) {
-		return nil
+// matchChoice returns the allowed word that text spells in any letter case. Without such words, any text is allowed.
+func matchChoice(text string, allowed []string) (string, error) {
+	if len(allowed) == 0 {
+		return text, nil
 	}
-	return errors.New("is not known; use " + orList(allowed))
+	i := slices.IndexFunc(allowed, func(word string) bool { return strings.EqualFold(word, text) })
+	if i < 0 {
+		return "", errors.New("is not known; use " + orList(allowed))
+	}
+	return allowed[i], nil
 }
 
 // orList joins words in the form "a, b or c".

@@ -3,12 +3,13 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // Origin identifies the source of a setting's value.
@@ -150,26 +151,30 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 func readFile(path string, s schema) (map[string]fileValue, Errors) {
 	text, err := readBounded(path)
 	if err != nil {
-		fix := "make it readable for this user"
+		if errors.Is(err, textfile.ErrTooLarge) {
+			return nil, Errors{{Where: path, Problem: "is larger than 1 MiB", Fix: "name a configuration file"}}
+		}
+
+		fix := "name a text file"
+		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+			fix = "make it readable for this user"
+			err = pathErr.Err // Where already contains the path
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			fix = "name an existing file; 'keyraft config example' prints one"
-		}
-		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-			err = pathErr.Err // Where already contains the path
 		}
 		return nil, Errors{{Where: path, Problem: "can't be read: " + err.Error(), Fix: fix}}
 	}
 	return parseYAML(path, text, s)
 }
 
-// readBounded reads at most maxFile+1 bytes, so the caller can detect an oversized file cheaply.
 func readBounded(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // only read
-	return io.ReadAll(io.LimitReader(f, maxFile+1))
+	return textfile.Read(f, maxFile)
 }
 
 // UnknownEnv returns a warning for each KEYRAFT_ variable in environ ("NAME=value") that is not a setting.

@@ -40,9 +40,6 @@ func parseYAML(name string, text []byte, s schema) (map[string]fileValue, Errors
 		f.byKey[st.Key] = st
 	}
 
-	if len(text) > maxFile {
-		return nil, Errors{{Where: name, Problem: "is larger than 1 MiB", Fix: "name a configuration file"}}
-	}
 	if onlyComments(text) {
 		return f.values, nil
 	}

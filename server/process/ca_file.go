@@ -6,9 +6,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
-	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // CAFile holds the CAs of a PEM file, and reads them again when it changes. If that fails, the previous ones stay in use. It is safe
@@ -64,7 +65,7 @@ func (f *CAFile) GetRecent() *x509.CertPool {
 // read parses only new content, and ignores the file's time, which a copy may keep.
 func (f *CAFile) read() error {
 	old := f.loaded.Load()
-	text, err := os.ReadFile(f.file)
+	text, err := textfile.ReadFile(f.file)
 	if err != nil {
 		return err
 	}

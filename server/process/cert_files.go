@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // certCheckEvery is how often handshakes look for a new certificate. A file that is younger than this may still
@@ -82,8 +84,8 @@ func (f *CertFiles) reload() {
 // readFiles loads the files if their content is new. It compares the content, because a copy may keep a file's
 // time. After an error, the previous certificate stays in use.
 func (f *CertFiles) readFiles() error {
-	chain, errChain := os.ReadFile(f.cert)
-	key, errKey := os.ReadFile(f.key)
+	chain, errChain := textfile.ReadFile(f.cert)
+	key, errKey := textfile.ReadFile(f.key)
 	if err := errors.Join(errChain, errKey); err != nil {
 		return err
 	}

@@ -67,6 +67,15 @@ func ActorOf(ctx context.Context) string {
 	return origin.Actor
 }
 
+// NameActor is ActorOf for people to read: it adds the name of an admin token or a client to its ID.
+func NameActor(ctx context.Context) string {
+	origin, _ := ctx.Value(originKey{}).(Origin)
+	if origin.ActorName == "" {
+		return truncateString(origin.Actor)
+	}
+	return truncateString(origin.Actor + " (" + origin.ActorName + ")")
+}
+
 // CopyOrigin returns ctx with the Origin of another context. Use it for work that outlives the request.
 func CopyOrigin(ctx, from context.Context) context.Context {
 	if origin, ok := from.Value(originKey{}).(Origin); ok {

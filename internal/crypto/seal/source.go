@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 const (
@@ -74,7 +76,7 @@ func (s Source) loadFile() (*Keyring, error) {
 		s.Warn(fmt.Sprintf("sealing key file %q may be read by others (mode %04o); run chmod 600 on it", s.File, mode))
 	}
 
-	text, err := io.ReadAll(io.LimitReader(f, maxKeyText+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), maxKeyText+1))
 	if err != nil {
 		return nil, fmt.Errorf("sealing key file: %w", err)
 	}

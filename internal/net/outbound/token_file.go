@@ -4,10 +4,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // MaxBearerToken is the size limit of a bearer token, in bytes.
@@ -41,14 +42,14 @@ func (f TokenFile) Read() (Access, error) {
 		return Access{}, fmt.Errorf("this node cannot read the token file; ask its operator: %v", err)
 	}
 	defer func() { _ = file.Close() }() // only read
-	text, err := io.ReadAll(io.LimitReader(file, 2*MaxBearerToken))
+	text, err := textfile.Read(file, 2*MaxBearerToken)
 	access := Access{BearerToken: strings.TrimSpace(string(text))}
 	if err != nil || !IsBearerToken(access.BearerToken) {
 		return Access{}, errors.New("the token file does not hold a token on one line; ask the node's operator")
 	}
 	if f.CAFile != "" {
 		access.RootCAs = x509.NewCertPool()
-		if text, err := os.ReadFile(f.CAFile); err != nil || !access.RootCAs.AppendCertsFromPEM(text) {
+		if text, err := textfile.ReadFile(f.CAFile); err != nil || !access.RootCAs.AppendCertsFromPEM(text) {
 			return Access{}, errors.New("this node finds no certificate in the CA file of issuer_token_files; ask its operator")
 		}
 	}

@@ -353,6 +353,10 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 		return nil, err
 	}
 
+	if given, isText := d.spec["type"].(string); isText {
+		d.spec["type"] = strings.ToLower(given)
+	}
+
 	// Without a type, which discovery or the stored record then gives, the server checks that the fields are of that one.
 	var types []string
 	connection := &schema{Type: "object", Properties: map[string]*schema{}}

@@ -57,8 +57,9 @@ type Export struct {
 //
 // The error is of type Problems if the options are wrong.
 func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, error) {
-	for _, name := range o.Kinds {
-		if findKind(name) == nil {
+	o.Kinds = slices.Clone(o.Kinds)
+	for i, name := range o.Kinds {
+		if o.Kinds[i] = matchKeyword(name, Kinds()); findKind(o.Kinds[i]) == nil {
 			return nil, Problems{"--kind: " + suggest(name, Kinds(), "there is no such kind")}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/internal/lazyregexp"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -184,13 +185,13 @@ func (f *Folder) enterFolder(path string, depth int) bool {
 var onlyInJSON = lazyregexp.New(`[\x{7f}-\x{9f}\x{2028}\x{2029}\x{feff}\x{fffe}\x{ffff}]`)
 
 func (f *Folder) readStream(name string, r io.Reader) {
-	text, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
+	text, err := textfile.Read(r, maxFileBytes)
 	switch {
+	case errors.Is(err, textfile.ErrTooLarge):
+		f.problems.add(name, "is larger than 64 MiB; split it")
+		return
 	case err != nil:
 		f.problems.add(name, "cannot be read: %v", err)
-		return
-	case len(text) > maxFileBytes:
-		f.problems.add(name, "is larger than 64 MiB; split it")
 		return
 	}
 
@@ -295,6 +296,7 @@ func (f *Folder) readDocument(file string, n *yaml.Node) {
 
 // addDocument checks the head of a document, and adds the document to the folder.
 func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
+	kindName = matchKeyword(kindName, append(Kinds(), kindOwner, kindKeep, kindUser))
 	at := d.locate("")
 	d.target = target{findKind(kindName), tenant, name}
 	if tenant == "" {
@@ -341,7 +343,7 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 // addKeep checks a Keep document, and records the object that it names.
 func (f *Folder) addKeep(d *document) {
 	kindName, name, _ := strings.Cut(d.name, "/")
-	t := target{findKind(kindName), d.tenant, name}
+	t := target{findKind(matchKeyword(kindName, Kinds())), d.tenant, name}
 	switch {
 	case t.kind == nil || name == "" || len(d.spec) > 0:
 		f.problems.add(d.locate(""), "a Keep has no spec, and its name is KIND/NAME, such as Agent/helper")
@@ -366,6 +368,15 @@ func (f *Folder) setOwner(at, name string, hasMore bool) {
 
 func isOwnerName(name string) bool {
 	return name != "" && len(name) <= 100 && strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789._-/") == ""
+}
+
+// matchKeyword returns the keyword that word spells in any letter case, or else word.
+func matchKeyword(word string, keywords []string) string {
+	i := slices.IndexFunc(keywords, func(keyword string) bool { return strings.EqualFold(word, keyword) })
+	if i < 0 || slices.Contains(keywords, word) {
+		return word
+	}
+	return keywords[i]
 }
 
 // suggest completes the problem with the known word that is close to word, or with all known words if they are few.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/lazyregexp"
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 const (
@@ -122,6 +123,11 @@ func (r *secretRef) read(dir string, lookupEnv func(string) (string, bool)) erro
 		data, err := readSmallFile(path)
 		if err != nil {
 			return fmt.Errorf("%s cannot be read: %w", r.source(), err)
+		}
+		if !r.isBase64 {
+			if data, err = textfile.Decode(data); err != nil {
+				return fmt.Errorf("%s cannot be read: %w, or add base64: true for a binary file", r.source(), err)
+			}
 		}
 		if text = string(data); r.isBase64 {
 			text = base64.StdEncoding.EncodeToString(data)

@@ -8,13 +8,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/textfile"
 )
 
-// expandShortForms returns v with {file: PATH} replaced by the file's text wherever the schema takes a text, and with a limit such as
-// 10/s replaced by its members.
+// expandShortForms returns v with {file: PATH} replaced by the file's text wherever the schema takes a text. It gives limits such
+// as 10/s, dates and keywords the form that the server takes.
 func (c checker) expandShortForms(declared *schema, v any, path string) any {
 	s := c.resolve(declared)
 	if s.isSecret() {
@@ -26,6 +28,11 @@ func (c checker) expandShortForms(declared *schema, v any, path string) any {
 		if per := s.Properties["per"]; per != nil && s.Properties["limit"] != nil {
 			return c.parseLimit(v, per, path)
 		}
+		if strings.HasSuffix(path, "_at") && likeDate.MatchString(v) {
+			return c.parseDate(v, s, path)
+		}
+		chosen, _ := c.choose(s, v)
+		return matchKeyword(v, collectTexts(c.resolve(chosen).Enum, nil))
 	case []any:
 		chosen, _ := c.choose(s, v)
 		for i, item := range v {
@@ -60,6 +67,25 @@ func (c checker) parseLimit(text string, per *schema, path string) any {
 		return nil
 	}
 	return object{"limit": formatInteger(limit.Limit), "per": string(limit.Per)}
+}
+
+var likeDate = lazyregexp.New(`^\d{1,4}[-/.] ?\d{1,2}[-/.] ?\d{1,4}`)
+
+// parseDate returns Unix seconds, or the text for a member that takes no number. A date stands for its start in UTC.
+func (c checker) parseDate(text string, s *schema, path string) any {
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		at, err = time.Parse(time.DateOnly, text)
+	}
+	if err != nil {
+		c.addProblem(path, "write a date as 2030-01-31, or a time with its zone as 2030-01-31T12:00:00Z")
+		return nil
+	}
+
+	if takesNumber, _ := c.choose(s, formatInteger(0)); takesNumber == nil {
+		return at.Format(time.RFC3339)
+	}
+	return formatInteger(at.Unix())
 }
 
 // readValueFile returns the text of a file, or its JSON value for a key set. It returns nil after reporting a problem.

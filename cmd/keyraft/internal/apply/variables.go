@@ -31,15 +31,29 @@ func (v Variables) Set(assignment string) error {
 	return nil
 }
 
-// SetAll reads one NAME=VALUE from each line that is neither empty nor a comment. A value loses the quotes around it.
+// quotedValue matches a value in quotes, and a comment after it.
+var quotedValue = lazyregexp.New(`^(?:"(.*?)"|'(.*?)')(?:\s+#.*)?$`)
+
+// SetAll reads one NAME=VALUE from each line that is neither empty nor a comment. A line may begin with export. A value loses the
+// quotes around it, and only a quoted one may be followed by a comment.
 func (v Variables) SetAll(text string) error {
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		name, value, _ := strings.Cut(line, "=")
-		if last := len(value) - 1; last > 0 && value[0] == value[last] && strings.ContainsAny(value[:1], `"'`) {
-			line = name + "=" + value[1:last]
+
+		name, value, hasValue := strings.Cut(line, "=")
+		if words := strings.Fields(name); len(words) == 2 && strings.EqualFold(words[0], "export") {
+			name = words[1]
+		}
+		if quoted := quotedValue.FindStringSubmatch(value); quoted != nil {
+			value = quoted[1] + quoted[2]
+		} else if strings.Contains(value, " #") || strings.Contains(value, "\t#") {
+			return fmt.Errorf("line %d: the # could begin a comment or belong to the value; put the value in quotes", i+1)
+		}
+
+		if hasValue {
+			line = name + "=" + value
 		}
 		if err := v.Set(line); err != nil {
 			return fmt.Errorf("line %d: %w", i+1, err)

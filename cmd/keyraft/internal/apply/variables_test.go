@@ -57,3 +57,11 @@ func FuzzVariables(f *testing.F) {
 		assert.Equal(t, text, got.Value)
 	})
 }
+
+func TestAFileOfVariablesIsReadAsAShellWould(t *testing.T) {
+	t.Parallel()
+	got := Variables{}
+	require.NoError(t, got.SetAll("export A=\"a b\" # it's \"the\" name\r\nB='x # y'\rC=#fff\nD=a#b\nE=\"a\"b\"\nexport=1\n"))
+	assert.Equal(t, Variables{"A": "a b", "B": "x # y", "C": "#fff", "D": "a#b", "E": `a"b`, "export": "1"}, got)
+	assert.ErrorContains(t, got.SetAll("\nA=5m # short"), "line 2: the # could begin a comment")
+}

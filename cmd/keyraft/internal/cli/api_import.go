@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -116,12 +114,6 @@ func readAPIDocument(path string) (string, error) {
 		path = filepath.Join(path, "api.yaml")
 	}
 	text, err := usage.ReadFile(path, apiimport.MaxDocument)
-	number := 0
-	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
-			return "", usage.Errorf("%s: line %d is not text in UTF-8; convert or unpack the file", path, number)
-		}
-	}
 	if err != nil {
 		return "", err
 	}

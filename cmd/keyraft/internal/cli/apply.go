@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -119,7 +119,7 @@ func (flags *applyFlags) load(c console, tenant string) (*apply.Folder, error) {
 func (flags *applyFlags) readVariables() (apply.Variables, error) {
 	variables := apply.Variables{}
 	for _, path := range flags.variableFiles {
-		text, err := os.ReadFile(path)
+		text, err := textfile.ReadFile(path)
 		if err != nil {
 			return nil, usage.Errorf("--var-file: %v; name a file with NAME=VALUE in each line", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
@@ -169,7 +170,7 @@ long as that row has the same hash, the log is unchanged up to that row.`,
 			}
 
 			if len(args) == 1 && args[0] == "-" {
-				return verifyAuditLog(out, c.In)
+				return verifyAuditLog(out, textfile.NewReader(c.In))
 			}
 			if len(args) == 1 {
 				f, err := os.Open(args[0])
@@ -177,7 +178,7 @@ long as that row has the same hash, the log is unchanged up to that row.`,
 					return usage.Errorf("%v", err)
 				}
 				defer func() { _ = f.Close() }() // only read
-				return verifyAuditLog(out, f)
+				return verifyAuditLog(out, textfile.NewReader(f))
 			}
 
 			api, err := dial(cmd)

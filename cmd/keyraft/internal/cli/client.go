@@ -4,13 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -144,14 +142,7 @@ func (f *clientFlags) read(c console, path string) ([]byte, error) {
 	if path != "-" {
 		return usage.ReadFile(path, limit)
 	}
-	text, err := io.ReadAll(io.LimitReader(c.In, limit+1))
-	if err != nil {
-		return nil, fmt.Errorf("read standard input: %w", err)
-	}
-	if len(text) > limit {
-		return nil, usage.Errorf("standard input holds more than %s", progress.FormatBytes(limit))
-	}
-	return text, nil
+	return usage.ReadStdin(c.In, limit)
 }
 
 func newClientCreateCommand(c console, dial dialer) *cobra.Command {

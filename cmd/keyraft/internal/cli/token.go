@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/url"
 	"slices"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -137,13 +135,9 @@ func tokenArgument(c console, args []string) (string, error) {
 	case len(args) == 0 && c.Interactive:
 		return "", usage.Errorf("TOKEN is missing; give it, or - to read it from standard input")
 	default:
-		const limit = 64 << 10
-		text, err := io.ReadAll(io.LimitReader(c.In, limit+1))
+		text, err := usage.ReadStdin(c.In, 64<<10)
 		if err != nil {
-			return "", fmt.Errorf("read the token from standard input: %w", err)
-		}
-		if len(text) > limit {
-			return "", usage.Errorf("standard input holds more than %s, which is too large for a token", progress.FormatBytes(limit))
+			return "", err
 		}
 		token = string(text)
 	}

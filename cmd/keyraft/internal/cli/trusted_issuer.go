@@ -2,12 +2,12 @@ package cli
 
 import (
 	"encoding/json"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -221,7 +221,7 @@ func issuerKeys(cmd *cobra.Command, flag, member string, members map[string]any)
 		return setMetadataField(cmd, cmd.Flags().Arg(0), members)
 	}
 
-	text, err := os.ReadFile(file)
+	text, err := textfile.ReadFile(file)
 	if err != nil {
 		return usage.Errorf("--%s: %v", flag, err)
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -88,10 +86,7 @@ func readPassword(c console, path string) (string, error) {
 	case path == "":
 		return "", usage.Errorf("the password is missing; use --password-file FILE, or - to read it from standard input")
 	case path == "-":
-		text, err = io.ReadAll(io.LimitReader(c.In, limit+1))
-		if err == nil && len(text) > limit {
-			err = usage.Errorf("standard input holds more than %s, which is too large for a password", progress.FormatBytes(limit))
-		}
+		text, err = usage.ReadStdin(c.In, limit)
 	default:
 		text, err = usage.ReadFile(path, limit)
 	}

@@ -3,12 +3,12 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/textfile"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -80,7 +80,7 @@ func setTypedFields(cmd *cobra.Command, members map[string]any, flags map[string
 		case "int", "bool":
 			members[member] = json.RawMessage(f.Value.String())
 		case "string": // a file's content
-			text, err := os.ReadFile(f.Value.String())
+			text, err := textfile.ReadFile(f.Value.String())
 			if err != nil {
 				return usage.Errorf("--%s: %v", flag, err)
 			}

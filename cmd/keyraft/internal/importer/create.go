@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/url"
 	"os"
 	"slices"
@@ -52,11 +51,8 @@ func (m *Importer) AnnounceFile(path, kind string, read func(*Table, func(*Row))
 		return usage.Errorf("%v; name a readable file", err)
 	}
 	defer func() { _ = f.Close() }() // only read
-	t, err := ReadTable(f)
-	if err != nil {
-		return usage.Errorf("%s: %v", path, err)
-	}
 
+	t := NewTable(f)
 	read(t, func(r *Row) {
 		m.AnnounceName(kind, r.Name)
 		for _, role := range r.Roles {
@@ -64,7 +60,7 @@ func (m *Importer) AnnounceFile(path, kind string, read func(*Table, func(*Row))
 		}
 	})
 	if t.Err != nil {
-		return fmt.Errorf("%s: %w", path, t.Err)
+		return t.explainFailure(path)
 	}
 	return nil
 }

@@ -109,11 +109,7 @@ func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(
 
 	pr := m.StartProgress("importing "+kind+"s", info.Size())
 	defer pr.Stop()
-	t, err := ReadTable(pr.WrapReader(f, func() {}))
-	if err != nil {
-		return usage.Errorf("%s: %v", path, err)
-	}
-
+	t := NewTable(pr.WrapReader(f, func() {}))
 	err = m.sendRows(ctx, pr, func(emit func(*Row) bool) {
 		read(t, func(r *Row) {
 			r.Kind = kind
@@ -123,7 +119,7 @@ func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(
 		})
 	}, func(r *Row) string { return fmt.Sprintf("line %d of %s", r.Line, path) })
 	if err == nil && t.Err != nil {
-		return fmt.Errorf("%s: %w", path, t.Err)
+		return t.explainFailure(path)
 	}
 
 	m.noteColumns(path, t, harmless)
@@ -148,24 +144,23 @@ func (m *Importer) ReadFile(path string, columns []string, visit func(*Table)) e
 	}
 	defer func() { _ = f.Close() }() // only read
 
-	t, err := ReadTable(f)
-	if err != nil {
-		return usage.Errorf("%s: %v", path, err)
-	}
-	if err := t.RequireColumns(columns...); err != nil {
+	t := NewTable(f)
+	if err := t.ReadHeader(columns...); err != nil {
 		return usage.Errorf("%s: %v", path, err)
 	}
 
 	tenants := map[string]bool{}
 	for t.Next() {
+		if t.RowErr == nil {
+			visit(t)
+		}
 		if t.RowErr != nil {
 			return usage.Errorf("%s: line %d: %v", path, t.Line, t.RowErr)
 		}
-		tenants[t.Get("TENANT_ID")] = true
+		tenants[t.GetDigits("TENANT_ID")] = true
 		if len(tenants) > 1 {
 			return usage.Errorf("%s: line %d belongs to another tenant than the first row; use one file for each tenant", path, t.Line)
 		}
-		visit(t)
 	}
 	if t.Err != nil {
 		return usage.Errorf("%s: %v", path, t.Err)

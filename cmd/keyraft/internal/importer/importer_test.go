@@ -13,5 +13,5 @@ func TestATableWithoutColumnNamesIsRefused(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 
 	err := new(Importer).ReadFile(path, []string{"NAME"}, func(*Table) {})
-	require.ErrorContains(t, err, "the first row must contain the names of the columns")
+	require.ErrorContains(t, err, "no row has the names of the columns, such as NAME")
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 // Error reports invalid arguments or flags. It causes exit code 2.
@@ -25,7 +26,7 @@ func Errorf(format string, args ...any) error {
 // headBytes is how much of a file is read before memory is taken for all of it.
 const headBytes = 1 << 20
 
-// ReadFile reads a file of at most limit bytes. A missing or larger file is an Error.
+// ReadFile reads a text file of at most limit bytes. A file that is missing, larger or no text is an Error.
 func ReadFile(path string, limit int64) ([]byte, error) {
 	return readFile(path, limit, func([]byte) error { return nil })
 }
@@ -33,7 +34,7 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 // ReadJSONFile is like ReadFile, but refuses a large file at once if it does not even begin as JSON.
 func ReadJSONFile(path string, limit int64) ([]byte, error) {
 	return readFile(path, limit, func(head []byte) error {
-		err := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(head, []byte("\ufeff")))).Decode(new(json.RawMessage))
+		err := json.NewDecoder(bytes.NewReader(head)).Decode(new(json.RawMessage))
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			return Errorf("%s is not JSON from byte %d on; name another file", path, syntax.Offset)
 		}
@@ -58,7 +59,7 @@ func readFile(path string, limit int64, checkHead func([]byte) error) ([]byte, e
 	}
 
 	var text bytes.Buffer
-	rest := io.LimitReader(f, limit+1)
+	rest := io.LimitReader(textfile.NewReader(f), limit+1)
 	n, err := text.ReadFrom(io.LimitReader(rest, headBytes))
 	if err == nil && n == headBytes {
 		if err := checkHead(text.Bytes()); err != nil {
@@ -73,5 +74,20 @@ func readFile(path string, limit int64, checkHead func([]byte) error) ([]byte, e
 	if int64(text.Len()) > limit {
 		return nil, tooLarge
 	}
+	if err := textfile.Check(text.Bytes()); err != nil {
+		return nil, Errorf("%s: %v", path, err)
+	}
 	return text.Bytes(), nil
+}
+
+// ReadStdin is ReadFile for standard input.
+func ReadStdin(in io.Reader, limit int64) ([]byte, error) {
+	text, err := textfile.Read(in, limit)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		return nil, Errorf("standard input holds more than %s, which is too large", progress.FormatBytes(limit))
+	}
+	if err != nil {
+		return nil, Errorf("standard input: %v", err)
+	}
+	return text, nil
 }

@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"maps"
 	"math/big"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/signers/wire"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/textfile"
 )
 
 const (
@@ -142,7 +142,7 @@ func (m *module) listMechanisms(slot uintptr) ([]uintptr, error) {
 }
 
 func (m *module) logIn(session uintptr, pinFile string) error {
-	text, err := os.ReadFile(pinFile)
+	text, err := textfile.ReadFile(pinFile)
 	if err != nil {
 		return fmt.Errorf("read the PIN: %w", err)
 	}

@@ -102,7 +102,7 @@ func (c hydraClient) getLifespan(token string, grants ...string) (seconds int64)
 // one client.
 func parseClients(text []byte) (*Export, error) {
 	h := &Export{}
-	for values := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff")))); ; {
+	for values := json.NewDecoder(bytes.NewReader(text)); ; {
 		var value json.RawMessage
 		if err := values.Decode(&value); errors.Is(err, io.EOF) {
 			break
@@ -143,22 +143,22 @@ func ReadHashes(path string) (map[string]string, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // only read
-	t, err := importer.ReadTable(f)
-	if err != nil {
+
+	t := importer.NewTable(f)
+	if err := t.ReadHeader("id", "client_secret"); err != nil {
 		return nil, err
 	}
-	if t.RequireColumns("ID", "CLIENT_SECRET") != nil {
-		return nil, errors.New("it needs the columns id and client_secret; see docs/guides/migrate/from-hydra.md for the statement that exports the file")
-	}
+
 	hashes := map[string]string{}
 	for t.Next() {
+		id, hash := t.Get("ID"), t.Get("CLIENT_SECRET")
 		if t.RowErr != nil {
 			return nil, fmt.Errorf("line %d: %w", t.Line, t.RowErr)
 		}
-		if _, twice := hashes[t.Get("ID")]; twice {
-			return nil, fmt.Errorf("line %d repeats the client %.128q; export the clients of one network (nid) only", t.Line, t.Get("ID"))
+		if _, twice := hashes[id]; twice {
+			return nil, fmt.Errorf("line %d repeats the client %.128q; export the clients of one network (nid) only", t.Line, id)
 		}
-		hashes[t.Get("ID")] = t.Get("CLIENT_SECRET")
+		hashes[id] = hash
 	}
 	return hashes, t.Err
 }

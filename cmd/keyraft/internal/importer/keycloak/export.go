@@ -229,7 +229,7 @@ func readRealmFile(path, name string) (*Realm, error) {
 func parseRealm(text []byte, name string) (*Realm, error) {
 	realms := make([]Realm, 1)
 	var into any = &realms[0]
-	if text = bytes.Trim(text, "\ufeff \t\r\n"); bytes.HasPrefix(text, []byte("[")) {
+	if text = bytes.TrimSpace(text); bytes.HasPrefix(text, []byte("[")) {
 		into = &realms
 	}
 	if err := importer.Decode(text, into); err != nil {

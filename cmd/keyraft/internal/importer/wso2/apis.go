@@ -32,7 +32,7 @@ var timeUnits = map[string]int64{
 // convertTier converts a row of AM_POLICY_SUBSCRIPTION.
 func convertTier(t *importer.Table) *importer.Row {
 	var windows []importer.Window
-	known := t.Get("QUOTA_TYPE") == "requestCount"
+	known := t.GetKeyword("QUOTA_TYPE") == "REQUESTCOUNT"
 	add := func(count, length, unit string) {
 		calls, errCalls := strconv.ParseInt(count, 10, 32)
 		units, errUnits := strconv.ParseInt(length, 10, 32)
@@ -43,12 +43,12 @@ func convertTier(t *importer.Table) *importer.Row {
 		}
 	}
 
-	quota, length, unit := t.Get("QUOTA"), t.Get("UNIT_TIME"), t.Get("TIME_UNIT")
+	quota, length, unit := t.GetDigits("QUOTA"), t.GetDigits("UNIT_TIME"), t.Get("TIME_UNIT")
 	enforced := t.Get("STOP_ON_QUOTA_REACH") == "" || t.GetBool("STOP_ON_QUOTA_REACH")
 	if enforced && quota != "-1" && quota != "2147483647" { // both stand for no limit
 		add(quota, length, unit)
 	}
-	if burst, unit := t.Get("RATE_LIMIT_COUNT"), t.Get("RATE_LIMIT_TIME_UNIT"); !slices.Contains([]string{"", "0", "-1"}, burst) {
+	if burst, unit := t.GetDigits("RATE_LIMIT_COUNT"), t.Get("RATE_LIMIT_TIME_UNIT"); !slices.Contains([]string{"", "0", "-1"}, burst) {
 		add(burst, "1", unit)
 	}
 

@@ -22,11 +22,11 @@ type denials map[string]bool
 
 // readDenial reads a row of AM_BLOCK_CONDITIONS, whose column with the value has one of two names.
 func (m *migration) readDenial(t *importer.Table) {
-	kind, value := strings.ToUpper(t.Get("TYPE")), cmp.Or(t.Get("BLOCK_CONDITION"), t.Get("VALUE"))
+	kind, value := t.GetKeyword("TYPE"), cmp.Or(t.Get("BLOCK_CONDITION"), t.Get("VALUE"))
 	for _, bookkeeping := range []string{"CONDITION_ID", "DOMAIN", "UUID"} {
 		t.Get(bookkeeping)
 	}
-	isOff := slices.Contains([]string{"false", "f", "0"}, strings.ToLower(t.Get("ENABLED")))
+	isOff := t.Get("ENABLED") != "" && !t.GetBool("ENABLED")
 	if isOff || kind == "SUBSCRIPTION" { // that type repeats the status of a blocked subscription
 		return
 	}

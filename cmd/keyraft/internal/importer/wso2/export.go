@@ -134,7 +134,7 @@ func (m *migration) read() (err error) {
 	columns = strings.Fields("APPLICATION_UUID API_NAME API_VERSION SUB_STATUS TIER_ID")
 	return m.ReadFile(m.files.Subscriptions, columns, func(t *importer.Table) {
 		m.subscriptions = append(m.subscriptions, subscription{
-			t.Line, t.Get("APPLICATION_UUID"), t.Get("API_NAME") + ":" + t.Get("API_VERSION"), t.Get("SUB_STATUS"), t.Get("TIER_ID"),
+			t.Line, t.Get("APPLICATION_UUID"), t.Get("API_NAME") + ":" + t.Get("API_VERSION"), t.GetKeyword("SUB_STATUS"), t.Get("TIER_ID"),
 		})
 	})
 }
@@ -142,12 +142,13 @@ func (m *migration) read() (err error) {
 func (m *migration) readApplication(t *importer.Table) {
 	app := &application{
 		line: t.Line, uuid: t.Get("UUID"), name: t.Get("NAME"), owner: t.Get("USER_ID"), about: t.Get("DESCRIPTION"),
-		status: t.Get("APPLICATION_STATUS"), tier: t.Get("APPLICATION_TIER"),
+		status: t.GetKeyword("APPLICATION_STATUS"), tier: t.Get("APPLICATION_TIER"),
 	}
 	if m.byUUID[app.uuid] == nil {
 		m.byUUID[app.uuid], m.applications = app, append(m.applications, app)
 	}
-	k := key{t.Line, t.Get("CONSUMER_KEY"), t.Get("KEY_TYPE"), t.Get("KEY_MANAGER"), t.Get("STATE"), t.Get("CREATE_MODE") == "MAPPED"}
+	isMapped := t.GetKeyword("CREATE_MODE") == "MAPPED"
+	k := key{t.Line, t.Get("CONSUMER_KEY"), t.GetKeyword("KEY_TYPE"), t.Get("KEY_MANAGER"), t.GetKeyword("STATE"), isMapped}
 	if app = m.byUUID[app.uuid]; k.client != "" {
 		app.keys = append(app.keys, k)
 	}

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/clients"
@@ -58,13 +57,18 @@ func (w *Converter) Check() error {
 func convertRows(t *importer.Table, tenantColumn string, convert func() *importer.Row, emit func(*importer.Row)) {
 	tenant, first := "", true
 	for t.Next() {
-		if t.RowErr != nil {
-			r := &importer.Row{Line: t.Line}
+		r := &importer.Row{}
+		if t.RowErr == nil {
+			r = convert()
+		}
+		if t.RowErr != nil { // also for one of its cells
+			r = &importer.Row{Line: t.Line, Name: r.Name}
 			r.MarkRefused("the row can't be read: %v", t.RowErr)
 			emit(r)
 			continue
 		}
-		r, rowTenant := convert(), t.Get(tenantColumn)
+
+		rowTenant := t.GetDigits(tenantColumn)
 		if first {
 			tenant, first = rowTenant, false
 		}
@@ -78,7 +82,7 @@ func convertRows(t *importer.Table, tenantColumn string, convert func() *importe
 
 // ReadClients converts the WSO2 applications in t to clients and passes them to emit.
 func (w *Converter) ReadClients(t *importer.Table, emit func(*importer.Row)) {
-	if t.Err = t.RequireColumns("CONSUMER_KEY", "CONSUMER_SECRET", "GRANT_TYPES", "CALLBACK_URL"); t.Err == nil {
+	if t.Err = t.ReadHeader("CONSUMER_KEY", "CONSUMER_SECRET", "GRANT_TYPES", "CALLBACK_URL"); t.Err == nil {
 		convertRows(t, "TENANT_ID", func() *importer.Row { return w.convertClient(t) }, emit)
 	}
 }
@@ -89,7 +93,7 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 		"client_id": r.Name, "client_name": cmp.Or(t.Get("APP_NAME"), r.Name), "enabled": true,
 		"token_endpoint_auth_method": string(oauth.AuthSecretBasic), "require_pkce": t.GetBool("PKCE_MANDATORY"), "skip_consent": w.SkipConsent,
 	}
-	if state := t.Get("APP_STATE"); state != "" && state != "ACTIVE" {
+	if state := t.GetKeyword("APP_STATE"); state != "" && state != "ACTIVE" {
 		r.Body["enabled"] = false
 		r.NoteChange("it is disabled because its state is %.32s", state)
 	}
@@ -98,7 +102,7 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 		r.NoteChange("a plain code_challenge is accepted only while the tenant's wso2_compatibility is on")
 	}
 
-	switch strings.ToUpper(t.Get("TOKEN_TYPE")) {
+	switch t.GetKeyword("TOKEN_TYPE") {
 	case "":
 	case "JWT":
 		r.Body["access_token_format"] = "jwt"
@@ -106,14 +110,14 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 		r.Body["access_token_format"] = "opaque"
 	}
 
-	w.convertLifetime(r, t.Get("APP_ACCESS_TOKEN_EXPIRE_TIME"), "access_token_lifetime", importer.MaxAccessLifetime)
-	w.convertLifetime(r, t.Get("USER_ACCESS_TOKEN_EXPIRE_TIME"), "user_access_token_lifetime", importer.MaxAccessLifetime)
-	w.convertLifetime(r, t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "refresh_token_lifetime", importer.MaxRefreshLifetime)
-	w.convertLifetime(r, t.Get("ID_TOKEN_EXPIRE_TIME"), "id_token_lifetime", importer.MaxAccessLifetime)
+	w.convertLifetime(r, t.GetNumber("APP_ACCESS_TOKEN_EXPIRE_TIME"), "access_token_lifetime", importer.MaxAccessLifetime)
+	w.convertLifetime(r, t.GetNumber("USER_ACCESS_TOKEN_EXPIRE_TIME"), "user_access_token_lifetime", importer.MaxAccessLifetime)
+	w.convertLifetime(r, t.GetNumber("REFRESH_TOKEN_EXPIRE_TIME"), "refresh_token_lifetime", importer.MaxRefreshLifetime)
+	w.convertLifetime(r, t.GetNumber("ID_TOKEN_EXPIRE_TIME"), "id_token_lifetime", importer.MaxAccessLifetime)
 
 	w.convertAuthMethod(r, t)
 	if r.Result == "" {
-		w.convertGrants(r, strings.Fields(t.Get("GRANT_TYPES")), w.convertCallbacks(r, t.Get("CALLBACK_URL")))
+		w.convertGrants(r, strings.Fields(strings.ToLower(t.Get("GRANT_TYPES"))), w.convertCallbacks(r, t.Get("CALLBACK_URL")))
 	}
 
 	kept, _ := r.Body["grant_types"].([]string)
@@ -123,7 +127,7 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 	if r.Body["access_token_format"] == "opaque" && slices.Contains(kept, string(oauth.GrantClientCredentials)) {
 		r.Body["token_reuse"] = true // WSO2 returns the active token, so such clients may ask at every call
 	}
-	if r.Body["refresh_token_lifetime"] == nil && !strings.HasPrefix(t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "-") &&
+	if r.Body["refresh_token_lifetime"] == nil && t.GetNumber("REFRESH_TOKEN_EXPIRE_TIME") >= 0 &&
 		slices.Contains(kept, string(oauth.GrantRefreshToken)) {
 		r.Body["refresh_token_lifetime"] = defaultRefreshLifetime
 		r.NoteChange("refresh_token_lifetime: the file has none, so it is WSO2's default of one day")
@@ -170,15 +174,11 @@ func (w *Converter) needsRole(name string, seen map[string]bool) bool {
 		slices.ContainsFunc(scope.Includes, func(included string) bool { return w.needsRole(included, seen) })
 }
 
-// convertLifetime parses text as a lifetime in seconds, caps it at limit, and stores it in the field of r
-// that member names. Zero, negative and non-numeric values such as "N/A" leave the field unset, so the
-// tenant's default applies.
-func (w *Converter) convertLifetime(r *importer.Row, text, member string, limit int64) {
-	n, err := strconv.ParseInt(text, 10, 64)
+// convertLifetime caps a lifetime of n seconds at limit, and stores it in the field of r that member names. Zero and negative
+// values leave the field unset, so the tenant's default applies.
+func (w *Converter) convertLifetime(r *importer.Row, n int64, member string, limit int64) {
 	switch {
-	case text == "" || text == "0" || text == "N/A":
-	case err != nil || n == 0:
-		r.NoteChange("%s: %.32q is no number of seconds; the default applies", member, text)
+	case n == 0:
 	case n < 0:
 		r.NoteChange("%s: an unlimited lifetime is not supported; the tenant's default applies", member)
 	case n > limit:
@@ -192,7 +192,7 @@ func (w *Converter) convertLifetime(r *importer.Row, text, member string, limit 
 // convertAuthMethod sets an imported client's authentication method and secret from the current WSO2 row.
 // WSO2's default accepts the secret both in the Basic header and in the form body.
 func (w *Converter) convertAuthMethod(r *importer.Row, t *importer.Table) {
-	method, secret := t.Get("TOKEN_ENDPOINT_AUTH_METHOD"), t.Get("CONSUMER_SECRET")
+	method, secret := strings.ToLower(t.Get("TOKEN_ENDPOINT_AUTH_METHOD")), t.Get("CONSUMER_SECRET")
 	if t.GetBool("BYPASS_CLIENT_CREDENTIALS") {
 		r.Body["token_endpoint_auth_method"] = string(oauth.AuthNone)
 		return
@@ -303,7 +303,7 @@ func lockColumn(claim, column string) string {
 // ReadUsers converts the users in t and passes them to emit. It merges consecutive rows of a user, which hold
 // one role each.
 func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
-	if t.Err = t.RequireColumns("UM_USER_NAME", "UM_USER_PASSWORD", "UM_SALT_VALUE"); t.Err != nil {
+	if t.Err = t.ReadHeader("UM_USER_NAME", "UM_USER_PASSWORD", "UM_SALT_VALUE"); t.Err != nil {
 		return
 	}
 	if !t.HasColumn("ACCOUNT_LOCKED") && !t.HasColumn("ACCOUNT_DISABLED") {
@@ -315,6 +315,12 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
 		// Cells are trimmed, so two users can seem to have one name.
 		sameUser := last != nil && r.Name == last.Name && r.Body["password_hash"] == last.Body["password_hash"]
+		if last != nil && r.Name == last.Name && r.Name != "" && (r.Body == nil || last.Body == nil) { // the unreadable row could say that she is locked
+			if r.Body == nil {
+				last = r
+			}
+			return
+		}
 		if sameUser && r.Result == "" && last.Result == "" {
 			for _, role := range r.Roles {
 				if !slices.Contains(last.Roles, role) {

@@ -23,10 +23,7 @@ const (
 // readImportRows reads a file as the command does.
 func readImportRows(t testing.TB, text string, read func(*importer.Table, func(*importer.Row))) ([]*importer.Row, error) {
 	t.Helper()
-	tab, err := importer.ReadTable(strings.NewReader(text))
-	if err != nil {
-		return nil, err
-	}
+	tab := importer.NewTable(strings.NewReader(text))
 	var rows []*importer.Row
 	read(tab, func(r *importer.Row) { rows = append(rows, r) })
 	return rows, tab.Err
