@@ -23,6 +23,7 @@ function watch({ window }, faults, place) {
   window.on('request', (r) => r.url().includes('/cluster/metrics') || underWay.add(r)) // that stream never ends
   window.on('domcontentloaded', () => underWay.clear()) // requests of the page before may never end
   for (const end of ['requestfinished', 'requestfailed']) window.on(end, (r) => underWay.delete(r))
+  window.on('response', (r) => r.status() === 401 && underWay.delete(r.request())) // the portal repeats it, and leaves its body unread
   window.on('response', (r) => r.status() === 403 && faults.push(`${place()}: 403 for ${r.request().method()} ${r.url()}`))
 
   return async () => {

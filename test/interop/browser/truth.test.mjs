@@ -148,6 +148,9 @@ test('a partner learns what keeps her keys from working', async (t) => {
     await pat.main.getByRole('listitem').filter({ hasText: text }).filter({ hasText: name }).waitFor()
   }
   await pat.picture('attention')
+  await pat.window.keyboard.press('Control+k')
+  await pat.window.keyboard.type('ord-2')
+  await pat.window.getByRole('option', { name: /^Orders/ }).waitFor()
 
   await pat.go(`/applications/${shop}`, 'Shop')
   await pat.row('Orders v2').getByText('sandbox only').waitFor()
@@ -207,4 +210,15 @@ test('a download counts as the last backup, and a long company name is shown who
   await figure.getByText('None').waitFor()
   await Promise.all([ada.window.waitForEvent('download').then((file) => file.path()), ada.button('Download a backup')])
   await figure.getByText(/ago$/).waitFor()
+})
+
+test('an admin token that may only read is made, and listed as such', async (t) => {
+  const ada = await operator(t)
+  await ada.go('/cluster', 'Cluster')
+  await ada.button('New admin token')
+  await ada.field('Purpose').fill('auditor')
+  await ada.dialog.getByText('May only read').click()
+  await ada.button('Create', ada.dialog)
+  await ada.row('auditor').getByText('May only read').waitFor({ state: 'attached' })
+  assert.equal((await api('GET', '/admin-tokens')).items.find((token) => token.name === 'auditor').read_only, true)
 })

@@ -18,7 +18,7 @@ import { Empty, Section, State, To } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
-import { ApplicationSubscriptions, type Subscription } from '../parts/subscriptions'
+import { ApplicationSubscriptions, useSubscriptions, type Subscription } from '../parts/subscriptions'
 import { keyWork, useWork } from '../parts/work'
 import { moment, useText } from '../text/text'
 import { pageOf, back, lists, useApplication, useKeys, useKeyStates, useManagers, type Application, type Made } from './application-data'
@@ -103,6 +103,8 @@ const Ours = ({ a }: { a: Application }) => {
   const managers = useManagers(id)
   const made = making.told
   const { admin } = useRights()
+  const isBlocked = useSubscriptions(id).data?.some((s) => s.state === 'blocked')
+  const mayDelete = admin || (Boolean(a.owner) && !isBlocked)
   const [revoked, setRevoked] = useState<KeyRevocation[]>([])
   // A developer revokes key by key. One key that fails must not spare the others.
   const revoke = async () => {
@@ -153,23 +155,25 @@ const Ours = ({ a }: { a: Application }) => {
               set={(enabled) => call('patch', '/devportal/v1/applications/{id}', { path: { id }, body: { enabled } })}
             />
           )}
-          <Delete
-            toBin
-            back={back}
-            title={a.name}
-            word={a.name}
-            changes={lists}
-            text={
-              <>
-                {t('apps.delete_help')}
-                <AccessPreview
-                  of={['delete application', id]}
-                  ask={() => tryCall('delete', '/devportal/v1/applications/{id}', { path: { id } })}
-                />
-              </>
-            }
-            act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })}
-          />
+          {mayDelete && (
+            <Delete
+              toBin
+              back={back}
+              title={a.name}
+              word={a.name}
+              changes={lists}
+              text={
+                <>
+                  {t('apps.delete_help')}
+                  <AccessPreview
+                    of={['delete application', id]}
+                    ask={() => tryCall('delete', '/devportal/v1/applications/{id}', { path: { id } })}
+                  />
+                </>
+              }
+              act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })}
+            />
+          )}
         </>
       }
       notices={

@@ -91,7 +91,7 @@ export const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) =>
   if (s.state === 'declined' || s.state === 'blocked')
     todos.push({
       text: t(`home.${s.state}`, { api }),
-      tone: s.state === 'blocked' ? 'red' : undefined,
+      tone: s.state === 'blocked' ? 'red' : 'yellow',
       note: [a.name, s.reason].filter(Boolean).join(' · '),
       to: pageOf(a.id),
       label: t('home.view'),

@@ -58,7 +58,10 @@ const table = {
     needs: 'developer',
     list: '/catalogue',
     page: entryPage,
-    find: finder((r) => call('get', '/devportal/v1/apis', r), ofAPI),
+    find: finder(
+      (r) => call('get', '/devportal/v1/apis', r),
+      (a) => ({ ...ofAPI(a), name: a.title ?? a.name }),
+    ),
   },
   applications: {
     title: 'apps.title',

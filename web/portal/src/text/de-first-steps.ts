@@ -92,6 +92,7 @@ export const firstSteps = {
   'expiring.none': 'In den nächsten 30 Tagen muss nichts erneuert werden.',
   'expiring.in': 'in {time}',
   'tokens.backup_only': 'Darf nur Backups erstellen',
+  'tokens.read_only': 'Darf nur lesen',
   'overview.first': 'Erste Schritte',
   'overview.later': 'Weitere Aufgaben',
   'overview.step.key': 'Schlüssel holen',

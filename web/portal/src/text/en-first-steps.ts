@@ -92,6 +92,7 @@ export const firstSteps = {
   'expiring.none': 'Nothing needs renewing in the next 30 days.',
   'expiring.in': 'in {time}',
   'tokens.backup_only': 'May only take backups',
+  'tokens.read_only': 'May only read',
   'overview.first': 'First steps',
   'overview.later': 'More tasks',
   'overview.step.key': 'Get a key',
