@@ -277,7 +277,7 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return s.GetId() == secret })
 	switch {
 	case len(c.GetSecrets()) == len(old.GetSecrets()):
-		return fmt.Errorf("secret %q: %w", secret, command.NotFound)
+		return explainMissingSecret(ctx, v, old, secret)
 	case len(c.GetSecrets()) == 0:
 		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
 	case keep > 0 && old.CurrentSecret().GetId() == secret:
@@ -289,6 +289,18 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	c.RegistrationToken = nil // as for SecretChange.Keep
 	_, err = r.put(ctx, c, expect, "")
 	return err
+}
+
+// explainMissingSecret returns command.NotFound, unless the request may be the repetition of one that has ended the secret.
+func explainMissingSecret(ctx context.Context, v *state.View, c *state.Client, id string) error {
+	retired, err := v.RetiredSecrets(c.GetTenant(), c.GetId())
+	if err != nil {
+		return err
+	}
+	if command.HasKey(ctx) && slices.ContainsFunc(retired, func(s *state.SecretHash) bool { return s.GetId() == id }) {
+		return nil
+	}
+	return fmt.Errorf("secret %q: %w", id, command.NotFound)
 }
 
 // ErrNotRotated means that a client has no old secret to end as leaked.

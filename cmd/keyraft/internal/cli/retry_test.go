@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,4 +118,33 @@ func TestAnUnknownOutcomeIsRepeatedOnlyWithAKey(t *testing.T) {
 	})
 	assert.Zero(t, n.runCLI(t, cliCall{args: []string{"client", "create"}, timeout: time.Hour}).code)
 	assert.Contains(t, n.runCLI(t, cliCall{args: []string{"operator", "transfer-leader"}, timeout: time.Hour}).err, "the outcome is unknown")
+}
+
+func TestAnImportOutlastsLostAnswers(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	realm := filepath.Join(t.TempDir(), "realm.json")
+	writeTestFile(t, realm, `{"realm":"shop","enabled":true,"roles":{"realm":[{"name":"clerk"}]},"groups":[{"name":"staff","path":"/staff"}],
+		"clients":[{"clientId":"job","enabled":true,"secret":"kJ8x2Lq9Vb4Tn7Rw1Zc5Hy3M","serviceAccountsEnabled":true}],
+		"users":[{"id":"u1","username":"ann","enabled":true,"realmRoles":["clerk"],"groups":["/staff"]}]}`)
+
+	e.loseEachFirstAnswer().run(0, "import", "keycloak", realm)
+	assert.Equal(t, 200, e.requestToken("job", "kJ8x2Lq9Vb4Tn7Rw1Zc5Hy3M"))
+	e.line(0, "user get ann").says("clerk", "staff")
+}
+
+func TestCommandsOutlastLostAnswers(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t).loseEachFirstAnswer()
+	e.Expect(201, "POST", "/admin/v1/users", `{"username":"ann"}`)
+	for _, line := range []string{
+		"tenant create acme", "tenant set acme display_name=Acme", "role create clerk", "user update ann --role clerk", "user disable ann",
+		"api create orders --subscription open", "application create Shop", "application key create Shop --grant client_credentials",
+		"application key rotate-secret Shop production", "application key update Shop production --keep 0",
+		"application key delete Shop production --yes", "gateway register edge", "gateway delete edge --yes",
+		"application delete Shop --yes", "api delete orders --yes", "user delete ann --yes", "role delete clerk --yes",
+	} {
+		got := cliCall{args: strings.Fields(line), env: e.env}.run(t)
+		assert.Zero(t, got.code, "%s: %s", line, got.err)
+	}
 }
