@@ -28,7 +28,7 @@ func (c checker) expandShortForms(declared *schema, v any, path string) any {
 		if per := s.Properties["per"]; per != nil && s.Properties["limit"] != nil {
 			return c.parseLimit(v, per, path)
 		}
-		if strings.HasSuffix(path, "_at") && likeDate.MatchString(v) {
+		if _, isSeconds := parseSeconds(v); strings.HasSuffix(path, "_at") && !isSeconds && likeDate.MatchString(v) {
 			return c.parseDate(v, s, path)
 		}
 		chosen, _ := c.choose(s, v)
@@ -69,11 +69,12 @@ func (c checker) parseLimit(text string, per *schema, path string) any {
 	return object{"limit": formatInteger(limit.Limit), "per": string(limit.Per)}
 }
 
-var likeDate = lazyregexp.New(`^\d{1,4}[-/.] ?\d{1,2}[-/.] ?\d{1,4}`)
+// likeDate matches a text with several numbers, as a date has in any spelling.
+var likeDate = lazyregexp.New(`\d\D+\d`)
 
 // parseDate returns Unix seconds, or the text for a member that takes no number. A date stands for its start in UTC.
 func (c checker) parseDate(text string, s *schema, path string) any {
-	at, err := time.Parse(time.RFC3339, text)
+	at, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "T", 1))
 	if err != nil {
 		at, err = time.Parse(time.DateOnly, text)
 	}
