@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -107,7 +108,7 @@ func (a *api) endLeakedSecret(r *request) error {
 	result, err := a.Clients.EndLeakedSecrets(ctx, r.tenant, c.ClientID, cond.NamedGeneration())
 	switch {
 	case errors.Is(err, clients.ErrNotRotated):
-		return conflictError("conflict", "", err.Error())
+		return conflictError("conflict", "", "%s", oauth.Fixed(clients.ErrNotRotated.Error()))
 	case errors.Is(err, command.Stale):
 		return errChanged
 	case err != nil:
