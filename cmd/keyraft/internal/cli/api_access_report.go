@@ -89,14 +89,14 @@ func formatAccessRow(row admin.AccessReportRow) map[string]any {
 	}
 	grants := map[string]string{"approver": "an approver", "rule": "self-service", "open": "open API", "public": "public operations"}
 
-	lastUsed := string(row.LastUsedWithin)
+	lastUsed := row.LastUsedWithin
 	layouts := map[string]string{"hour": "2006-01-02 15:00 UTC", "day": time.DateOnly, "month": "2006-01"}
 	if row.LastUsedAt != nil {
 		lastUsed = time.Unix(*row.LastUsedAt, 0).UTC().Format(layouts[lastUsed])
 	}
 	return map[string]any{
-		"name": cmp.Or(row.Name, "anybody"), "credential": credentials[string(row.Kind)], "key_type": row.KeyType, "scopes": row.Scopes,
-		"user_scopes": row.UserScopes, "plan": row.Plan, "granted_by": cmp.Or(row.ApprovedBy, grants[string(row.GrantedBy)]),
+		"name": cmp.Or(row.Name, "anybody"), "credential": credentials[row.Kind], "key_type": row.KeyType, "scopes": row.Scopes,
+		"user_scopes": row.UserScopes, "plan": row.Plan, "granted_by": cmp.Or(row.ApprovedBy, grants[row.GrantedBy]),
 		"granted_at": row.GrantedAt, "last_used": lastUsed,
 	}
 }

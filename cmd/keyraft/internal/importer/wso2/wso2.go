@@ -313,14 +313,17 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 
 	var last *importer.Row
 	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
-		// Cells are trimmed, so two users can seem to have one name.
-		sameUser := last != nil && r.Name == last.Name && r.Body["password_hash"] == last.Body["password_hash"]
-		if last != nil && r.Name == last.Name && r.Name != "" && (r.Body == nil || last.Body == nil) { // the unreadable row could say that she is locked
+		// One unreadable row refuses all of hers, since it could say that she is locked.
+		sameName := last != nil && r.Name == last.Name
+		if sameName && r.Name != "" && (r.Body == nil || last.Body == nil) {
 			if r.Body == nil {
 				last = r
 			}
 			return
 		}
+
+		// Cells are trimmed, so two users can seem to have one name.
+		sameUser := sameName && r.Body["password_hash"] == last.Body["password_hash"]
 		if sameUser && r.Result == "" && last.Result == "" {
 			for _, role := range r.Roles {
 				if !slices.Contains(last.Roles, role) {
