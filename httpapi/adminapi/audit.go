@@ -87,6 +87,9 @@ func (a *api) listAudit(r *request) error {
 		return err
 	}
 
+	for i, line := range found.Rows {
+		found.Rows[i] = r.auditRowView()(line)
+	}
 	p := page[json.RawMessage]{Items: found.Rows}
 	if found.Before != 0 {
 		if p.Next, err = a.sealCursor(r, "audit", strconv.FormatUint(found.Before, 10)); err != nil {
@@ -94,6 +97,14 @@ func (a *api) listAudit(r *request) error {
 		}
 	}
 	return r.writeJSON(fasthttp.StatusOK, p)
+}
+
+// auditRowView returns the function that turns a stored row into what the caller may see.
+func (r *request) auditRowView() func(line []byte) []byte {
+	if r.caller.IsReader() {
+		return audit.ForReader
+	}
+	return func(line []byte) []byte { return line }
 }
 
 // exportAudit streams the matching audit rows, one per line, oldest first. audit.Verify can check an
@@ -108,10 +119,25 @@ func (a *api) exportAudit(r *request) error {
 	if r.IsHead() {
 		return nil
 	}
-	view, tenant := r.view, r.tenant
-	err = a.streamDownload(r, func(ctx context.Context, to io.Writer) error { return audit.Export(ctx, view, tenant, filter, to) })
+	view, tenant, show := r.view, r.tenant, r.auditRowView()
+	err = a.streamDownload(r, func(ctx context.Context, to io.Writer) error {
+		return audit.Export(ctx, view, tenant, filter, rowWriter{to, show})
+	})
 	if errors.Is(err, errEmptyStream) {
 		return nil // no row matches
 	}
 	return err
+}
+
+// rowWriter passes each write through show. audit.Export writes one row at a time.
+type rowWriter struct {
+	to   io.Writer
+	show func(line []byte) []byte
+}
+
+func (w rowWriter) Write(line []byte) (int, error) {
+	if _, err := w.to.Write(w.show(line)); err != nil {
+		return 0, err
+	}
+	return len(line), nil
 }

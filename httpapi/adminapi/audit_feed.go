@@ -56,6 +56,9 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 			return err
 		}
 		if len(p.Items) > 0 || p.More || p.Missed > 0 || !a.awaitAuditRows(r, q.Log, p.Number, deadline) {
+			for i, entry := range p.Items {
+				p.Items[i].Row = r.auditRowView()(entry.Row)
+			}
 			return r.writeJSON(fasthttp.StatusOK, p)
 		}
 

@@ -1,7 +1,9 @@
 package audit
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -34,3 +36,24 @@ func HideURL(address string) string {
 
 // IsHiddenURL reports whether HideURL has replaced a part of this URL.
 func IsHiddenURL(address string) bool { return hiddenPart.MatchString(address) }
+
+var urlMember = lazyregexp.New(`"url":"(?:[^"\\]|\\.)*"`)
+
+func isAboutWebhook(line []byte) bool { return bytes.Contains(line, []byte(`"kind":"webhook"`)) }
+
+// ForReader returns a stored row as a reader may see it. Earlier releases wrote a webhook's whole URL, and such a row then no
+// longer matches its hash. All others stay as they are.
+func ForReader(line []byte) []byte {
+	if !isAboutWebhook(line) {
+		return line
+	}
+	return urlMember.ReplaceAllFunc(line, func(member []byte) []byte {
+		var address string
+		_ = json.Unmarshal(member[len(`"url":`):], &address) // a damaged one stays empty
+		if address != "" && HideURL(address) == address || IsHiddenURL(address) {
+			return member
+		}
+		hidden, _ := json.Marshal(HideURL(address)) // cannot fail for a string
+		return append([]byte(`"url":`), hidden...)
+	})
+}

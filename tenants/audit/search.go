@@ -171,7 +171,7 @@ func (s *search) addRun(p *Page, r run, limit int) error {
 	return err
 }
 
-// Export writes a tenant's matching rows, one per line, oldest first. Verify can check an unfiltered export.
+// Export writes a tenant's matching rows, one per line and write, oldest first. Verify can check an unfiltered export.
 func Export(ctx context.Context, v *state.View, tenant string, f Filter, to io.Writer) error {
 	s, err := openSearch(v, tenant, f)
 	if err != nil {

@@ -65,7 +65,11 @@ func Verify(in io.Reader) (*Verified, error) {
 			return nil, tamperedError("it does not end with its hash")
 		}
 		if sum := sha256.Sum256(body); hex.EncodeToString(sum[:]) != hash {
-			return nil, tamperedError("its hash does not match its content")
+			why := "its hash does not match its content"
+			if isAboutWebhook(line) {
+				why += "; a reader gets the URL of a webhook hidden, so let an administrator verify the log"
+			}
+			return nil, tamperedError(why)
 		}
 
 		l := link{}

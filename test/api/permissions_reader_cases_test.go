@@ -86,6 +86,23 @@ func TestAReaderCannotFindTheCredentialInAWebhooksURL(t *testing.T) {
 	assert.Contains(t, s.Expect(400, "POST", path, object{"name": "copy", "url": hidden}).Body, "give the whole URL")
 }
 
+func TestAReaderFindsNoCredentialInAnOlderAuditRow(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	reader := s.createReadOnlyToken()
+	s.create("webhooks", object{"name": "chat", "url": "https://" + startServerThatHangsUp(t) + "/?" + webhookKey, "enabled": false})
+	reader.expectCLI(0, "audit", "verify")
+
+	row := `{"actor":"token bootstrap","action":"create","kind":"webhook","after":{"url":"https://chat.example/?a\u0026` + webhookKey + `"}}`
+	s.storeAsBefore(&command.AppendAudit{Tenant: "default", Rows: [][]byte{[]byte(row)}})
+	for _, path := range []string{"/admin/v1/audit", "/admin/v1/audit/export", "/admin/v1/audit/feed", "/admin/v1/cluster/audit/feed"} {
+		assert.Contains(t, s.Expect(200, "GET", path, nil).Body, webhookKey)
+		assert.NotContains(t, reader.Expect(200, "GET", path, nil).Body, webhookKey)
+	}
+	assert.Contains(t, reader.runCLI("audit", "verify").err, "let an administrator verify")
+	s.expectCLI(0, "audit", "verify")
+}
+
 func TestAReadersDryRunWritesNowhereAndGivesNoSecretAway(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -1,7 +1,7 @@
 import { Anchor, AppShell, Box, Burger, Group, MantineThemeProvider, Text } from '@mantine/core'
 import { useDisclosure, useMediaQuery } from '@mantine/hooks'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
-import { lazy, Suspense, useEffect, useRef, useState } from 'react'
+import { lazy, Suspense, useEffect, useRef, useState, type ReactNode } from 'react'
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
@@ -19,7 +19,8 @@ import { EndedLogin, NewLogin, newLoginPath } from './parts/new-login'
 import { Notice } from './parts/notice'
 import { IconButton, Loading, Page } from './parts/parts'
 import { LanguageChoice, Theme } from './parts/preferences'
-import { linkTo, session, SessionContext, useRights, type Session } from './parts/session'
+import { ReadOnly } from './parts/offer'
+import { linkTo, session, SessionContext, useRights, type Right, type Session } from './parts/session'
 import { changeWarnings } from './parts/warnings'
 import { Search } from './search'
 import { load, preferred, TextContext, textOf, useText, type Language, type Text as Texts } from './text/text'
@@ -95,6 +96,14 @@ export const App = () => {
       </MantineThemeProvider>
     </TextContext>
   )
+}
+
+/** ForReader takes the offers to write from a reader's page, unless she has that page as a developer too. */
+const ForReader = ({ who, needs, children }: { who: Session; needs: Right; children: ReactNode }) => {
+  const [apis, developer] = ['keyraft:apis', 'keyraft:applications'].map((scope) => who.scopes?.includes(scope))
+  const ofDevelopers: Partial<Record<Right, boolean>> = { apis, developer, owner: apis || developer }
+  if (who.read_only && ofDevelopers[needs]) return <SessionContext value={{ ...who, read_only: false }}>{children}</SessionContext>
+  return <ReadOnly when={Boolean(who.read_only)}>{children}</ReadOnly>
 }
 
 const Shell = ({ who, language }: { who: Session; language: (l: Language) => void }) => {
@@ -195,7 +204,13 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
               <Switch>
                 {pages.map(({ path, label, needs, Content }) => (
                   <Route key={path} path={path === '/' ? path : `${path}/*?`}>
-                    {rights[needs] ? <Content /> : <NoAccess title={t(label)} mayOperate={mayOperate && needs === 'cluster'} />}
+                    {rights[needs] ? (
+                      <ForReader who={who} needs={needs}>
+                        <Content />
+                      </ForReader>
+                    ) : (
+                      <NoAccess title={t(label)} mayOperate={mayOperate && needs === 'cluster'} />
+                    )}
                   </Route>
                 ))}
                 <Route>

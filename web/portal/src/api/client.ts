@@ -277,10 +277,10 @@ const silence = 4000 // ms without an event before a node counts as down; nodes 
 /**
  * watch passes each cluster event to tell until signal is aborted. If the page's own node is down, watch reads from
  * another node and authenticates with a pass (ADR 29). The pass is stored only in this function. tell receives undefined
- * when no node responds.
+ * when no node responds. A reader gets no pass, so she watches only her own node.
  */
-export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) => void, signal: AbortSignal) => {
-  const places = ['', ...others]
+export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) => void, signal: AbortSignal, getsPass = true) => {
+  const places = getsPass ? ['', ...others] : ['']
   let pass = ''
   for (let at = 0, failed = 0; !signal.aborted;) {
     let next = (at + 1) % places.length
@@ -315,7 +315,7 @@ export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) 
           heard,
         )
       else {
-        pass = (await call('post', '/admin/v1/cluster/passes', { signal: until })).pass
+        if (getsPass) pass = (await call('post', '/admin/v1/cluster/passes', { signal: until })).pass
         await stream('/admin/v1/cluster/metrics', heard, { signal: until })
       }
       if (!events) throw noAnswer(true)

@@ -64,7 +64,7 @@ const Audit = () => {
           </SimpleGrid>
           {filters.map((name) => (
             <datalist key={name} id={`audit-${name}`}>
-              {[...new Set(latest.map((r) => r[name]))].sort().map((value) => value && <option key={value} value={value} />)}
+              {[...new Set(latest.flatMap((r) => wordsOf(r)[name]))].sort().map((value) => value && <option key={value} value={value} />)}
             </datalist>
           ))}
           <Group>
@@ -89,11 +89,20 @@ const Audit = () => {
             cell: (r) => (
               <>
                 {r.actor}
+                {r.actor_name && ` (${r.actor_name})`}
                 <Small>{[r.address, r.client && t('audit.through', { client: r.client })].filter(Boolean).join(', ')}</Small>
               </>
             ),
           },
-          { head: t('audit.what'), cell: (r) => <What row={r} /> },
+          {
+            head: t('audit.what'),
+            cell: (r) => (
+              <>
+                <What row={r} />
+                {r.message && <Small>{r.message}</Small>}
+              </>
+            ),
+          },
         ]}
       />
     </Page>
@@ -104,15 +113,25 @@ export default Audit
 type Row = Awaited<ReturnType<typeof read>>['items'][number]
 const read = () => call('get', '/admin/v1/audit')
 
+/** namesOf returns the names that stand beside a row's target, since many targets are random IDs. The filter finds them. */
+const namesOf = (row: Row) =>
+  [...new Set([row.target_name, row.user ?? row.about?.application_name ?? row.about?.client_id])].filter(
+    (name) => name && name !== row.target,
+  )
+
+const wordsOf = (row: Row) => ({
+  actor: [row.actor, row.actor_name],
+  action: [row.action],
+  kind: [row.kind],
+  target: [row.target, ...namesOf(row)],
+})
+
 /** What summarises an audit row in one line, and shows the changed fields on request. */
 const What = ({ row }: { row: Row }) => {
   const t = useText()
-  const name = row.after?.name ?? row.before?.name
-  const known = row.user || (name !== row.target && name) // many targets are random IDs
+  const known = namesOf(row).join(', ')
   const what =
-    row.action === 'accept' && row.kind === 'login'
-      ? [t('audit.signed_in')]
-      : [row.action, row.kind, row.target, typeof known === 'string' && `(${known})`]
+    row.action === 'accept' && row.kind === 'login' ? [t('audit.signed_in')] : [row.action, row.kind, row.target, known && `(${known})`]
   const line = [...what, row.count && `× ${row.count}`].filter(Boolean).join(' ')
   const names = [...new Set([...Object.keys(row.before ?? {}), ...Object.keys(row.after ?? {})])]
   if (!names.length) return line

@@ -1,10 +1,11 @@
 import { Alert, Anchor, SimpleGrid } from '@mantine/core'
 import { useQueryClient } from '@tanstack/react-query'
-import { useEffect, useState } from 'react'
+import { useContext, useEffect, useState } from 'react'
 import { watch } from '../api/client'
 import type { components } from '../api/schema'
 import { Section } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
+import { SessionContext } from '../parts/session'
 import { useText } from '../text/text'
 
 export type Told = components['schemas']['ClusterMetrics']
@@ -12,21 +13,26 @@ export type Told = components['schemas']['ClusterMetrics']
 /** useWatch returns the cluster's metrics for the last two minutes, and its current status and members. */
 export const useWatch = () => {
   const queries = useQueryClient()
+  const getsPass = !useContext(SessionContext).read_only
   const [seen, setSeen] = useState<{ figures: Told[]; from: 'here' | 'elsewhere' | 'nowhere' }>({ figures: [], from: 'here' })
   useEffect(() => {
     const end = new AbortController()
-    void watch<Told>((told, elsewhere) => {
-      if (!told) return setSeen((was) => ({ ...was, from: 'nowhere' }))
-      queries.setQueryData(['cluster', 'status'], told.status)
-      queries.setQueryData(['cluster', 'members'], { items: told.members })
-      // The clock of another node may be a little behind.
-      setSeen((was) => ({
-        figures: [...was.figures.filter((f) => f.time < told.time), told].slice(-120),
-        from: elsewhere ? 'elsewhere' : 'here',
-      }))
-    }, end.signal)
+    void watch<Told>(
+      (told, elsewhere) => {
+        if (!told) return setSeen((was) => ({ ...was, from: 'nowhere' }))
+        queries.setQueryData(['cluster', 'status'], told.status)
+        queries.setQueryData(['cluster', 'members'], { items: told.members })
+        // The clock of another node may be a little behind.
+        setSeen((was) => ({
+          figures: [...was.figures.filter((f) => f.time < told.time), told].slice(-120),
+          from: elsewhere ? 'elsewhere' : 'here',
+        }))
+      },
+      end.signal,
+      getsPass,
+    )
     return () => end.abort()
-  }, [queries])
+  }, [queries, getsPass])
   return seen
 }
 

@@ -11,6 +11,7 @@ export type Session = {
   groups?: string[]
   operator: boolean
   cluster: boolean
+  read_only?: boolean
   expires_in?: number
   no_users?: boolean
   sign_up?: boolean
@@ -27,7 +28,7 @@ export const SessionContext = createContext<Session>({ signed_in: false, tenant:
 export const useRights = () => {
   const s = useContext(SessionContext)
   const has = (scope: string) => s.operator || (s.scopes ?? []).includes(scope)
-  const admin = has('keyraft:admin')
+  const admin = has('keyraft:admin') || Boolean(s.read_only) // a reader gets the same pages, inside ReadOnly
   const [apis, developer] = [admin || has('keyraft:apis'), admin || has('keyraft:applications')]
   return {
     anyone: true,
