@@ -76,6 +76,7 @@ type endpoint struct {
 	method, path     string
 	formerPaths      []string
 	isPublic         bool // it also serves requests without credentials, which have no developer
+	onlyReads        bool // it changes nothing although it is no GET, so readers may call it
 	callsKeyManager  bool
 	waitsForGateways bool
 	counts           writeKind // optional
@@ -161,7 +162,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	}
 
 	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
-	if e.method == "GET" || a.Callers.IsInDryRun {
+	if e.method == "GET" || e.onlyReads || a.Callers.IsInDryRun {
 		scopes = append(scopes, oauth.ScopeRead)
 	}
 	if e.isPublic { // an API's developer reads what she has published

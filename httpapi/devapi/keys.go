@@ -24,7 +24,7 @@ func (a *api) keyEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: keysPath, serve: a.listKeys},
 		{method: "POST", path: keysPath, callsKeyManager: true, serve: a.generateKey},
-		{method: "POST", path: keysPath + "/preview", counts: noWrite, serve: a.previewKey},
+		{method: "POST", path: keysPath + "/preview", onlyReads: true, counts: noWrite, serve: a.previewKey},
 		{method: "POST", path: applicationPath + "/map-keys", callsKeyManager: true, serve: a.mapKeys},
 		{method: "GET", path: keyPath, serve: a.getKey},
 		{method: "PUT", path: keyPath, callsKeyManager: true, serve: a.putKey},

@@ -106,7 +106,7 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
   let answer: Response
   try {
     answer = await ask()
-    if (answer.status === 401 && path !== '/portal/session' && !tooLongAgo(answer) && (await renew())) answer = await ask()
+    if (answer.status === 401 && !path.startsWith('/portal/session') && !tooLongAgo(answer) && (await renew())) answer = await ask()
     for (let retries = 0; reads && retries < maxRetries && retryAfter(answer); retries++) {
       const seconds = retryAfter(answer)
       await new Promise((resume) => setTimeout(resume, seconds * 1000))

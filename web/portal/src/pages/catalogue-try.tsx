@@ -8,6 +8,7 @@ import type { EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { builtIn } from '../parts/mapping'
+import { WriteButton } from '../parts/offer'
 import { nameOf, type Operation, type Parameter } from '../parts/openapi'
 import { Copyable, Loading } from '../parts/parts'
 import { anyPath, firstToTry } from '../parts/request'
@@ -111,9 +112,9 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
           </Text>
           <Group justify="flex-end">
             {credential ? (
-              <Button {...create.button(credential)}>{t(`try.get_key.${credential.type}`)}</Button>
+              <WriteButton {...create.button(credential)}>{t(`try.get_key.${credential.type}`)}</WriteButton>
             ) : (
-              onAsk && <Button onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</Button>
+              onAsk && <WriteButton onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</WriteButton>
             )}
           </Group>
         </>

@@ -1,4 +1,4 @@
-import { Alert, Button, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
+import { Alert, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
 import { useState } from 'react'
 import { Problem, saveLarge, send, stamp } from '../api/client'
 import type { components } from '../api/schema'
@@ -122,7 +122,7 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
               </WriteButton>
             )}
           </FileButton>
-          {file && !planned && <Button {...compare.button(file)}>{t('cluster.restore_compare')}</Button>}
+          {file && !planned && <WriteButton {...compare.button(file)}>{t('cluster.restore_compare')}</WriteButton>}
           {file && planned && (
             <Danger
               label={t('cluster.restore')}

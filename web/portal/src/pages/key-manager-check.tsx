@@ -82,12 +82,12 @@ export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
   useEffect(() => signIn.data && awaitReturn(signIn.data.url, run))
   const actions = !signIn.data && (
     <Group gap="xs">
-      <Button variant="default" loading={signIn.isPending} disabled={work.running} onClick={() => signIn.mutate()}>
+      <WriteButton variant="default" loading={signIn.isPending} disabled={work.running} onClick={() => signIn.mutate()}>
         {t('managers.check_user')}
-      </Button>
-      <Button variant={isNew ? 'filled' : 'light'} loading={work.running} onClick={() => run()}>
+      </WriteButton>
+      <WriteButton variant={isNew ? 'filled' : 'light'} loading={work.running} onClick={() => run()}>
         {t('managers.check_do')}
-      </Button>
+      </WriteButton>
     </Group>
   )
   return (

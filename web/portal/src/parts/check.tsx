@@ -1,8 +1,9 @@
-import { Button, List, Text } from '@mantine/core'
+import { List, Text } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useText } from '../text/text'
 import { useAct } from './act'
 import { Failure } from './failure'
+import { WriteButton } from './offer'
 import { Hint, Section } from './parts'
 import { useResultOf } from './result'
 
@@ -50,9 +51,9 @@ export const Check = ({ of, intro, act, children }: Props) => {
       title={t('managers.check')}
       intro={intro}
       actions={
-        <Button variant="light" {...check.button()}>
+        <WriteButton variant="light" {...check.button()}>
           {t('managers.check_do')}
-        </Button>
+        </WriteButton>
       }
     >
       {children}

@@ -1,4 +1,4 @@
-import { Alert, Anchor, Badge, Button, Group, Text, TextInput } from '@mantine/core'
+import { Alert, Anchor, Badge, Group, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link } from 'wouter'
 import { call } from '../api/client'
@@ -99,9 +99,9 @@ const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onC
         <Failure error={undo.error} />
         {of.deprecated && (
           <Group>
-            <Button variant="default" {...undo.button()}>
+            <WriteButton variant="default" {...undo.button()}>
               {t('sunset.undo')}
-            </Button>
+            </WriteButton>
           </Group>
         )}
       </Form>
