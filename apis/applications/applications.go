@@ -578,10 +578,8 @@ func (s *Service) remove(ctx context.Context, v *state.View, dev *Developer, c *
 		return err
 	case err == nil && app.GetTenant() != dev.Tenant:
 		return s.decideShare(ctx, v, dev, id, state.ShareEnded, c.GetExpect())
-	case err == nil && !dev.Admin && app.GetOwner() == "": // their files would create it anew, without its suspension and blocks
-		return &Refused{CodeForbidden, "an application without an owner belongs to the administrators; ask one to delete it"}
-	case err == nil && !dev.Admin:
-		if err := checkNothingPlacedByAdmin(v, app); err != nil {
+	case err == nil:
+		if err := checkDeletion(v, dev, app); err != nil {
 			return err
 		}
 	}

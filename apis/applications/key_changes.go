@@ -469,10 +469,7 @@ func (s *Service) DeleteKey(
 		return nil, err
 	}
 
-	if !dev.Admin && isMappedByAdmin(k) {
-		return nil, errPlacedByAdmin(k.GetConsumerKey())
-	}
-	if err := checkNotDisabled(v, k); err != nil && !dev.Admin {
+	if err := checkKeyDeletion(v, dev, k); err != nil {
 		return nil, err
 	}
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister {

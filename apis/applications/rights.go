@@ -71,6 +71,38 @@ func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
 	return err
 }
 
+// checkDeletion returns an error if the caller must leave the deletion of an application of her tenant to an administrator.
+func checkDeletion(v *state.View, dev *Developer, app *state.Application) error {
+	switch {
+	case dev.Admin:
+		return nil
+	case app.GetOwner() == "": // their files would create it anew, without its suspension and blocks
+		return &Refused{CodeForbidden, "an application without an owner belongs to the administrators; ask one to delete it"}
+	}
+	return checkNothingPlacedByAdmin(v, app)
+}
+
+// checkKeyDeletion is like checkDeletion, for a key. k may be nil.
+func checkKeyDeletion(v *state.View, dev *Developer, k *state.ApplicationKey) error {
+	switch {
+	case dev.Admin:
+		return nil
+	case isMappedByAdmin(k):
+		return errPlacedByAdmin(k.GetConsumerKey())
+	}
+	return checkNotDisabled(v, k)
+}
+
+// NeedsAdminToDelete reports whether the caller cannot delete an application because of its owner or its clients.
+func NeedsAdminToDelete(v *state.View, dev *Developer, app *state.Application) bool {
+	return app.GetTenant() == dev.Tenant && checkDeletion(v, dev, app) != nil
+}
+
+// NeedsAdminToDeleteKey reports whether the caller cannot delete a key because an administrator has placed or disabled its client.
+func NeedsAdminToDeleteKey(v *state.View, dev *Developer, k *state.ApplicationKey) bool {
+	return checkKeyDeletion(v, dev, k) != nil
+}
+
 // isAdminOf reports whether the caller administers all clients of a key manager. A global key manager
 // requires a cluster operator.
 func isAdminOf(dev *Developer, m *state.KeyManager) bool {

@@ -965,6 +965,7 @@ components:
         owner_name: {$ref: 'common.yaml#/x-properties/read-only'}
         own: {$ref: 'common.yaml#/x-properties/read-only'}
         owner_tenant: {$ref: 'common.yaml#/x-properties/read-only'}
+        only_admin_deletes: {$ref: 'common.yaml#/x-properties/read-only'}
         share: {$ref: 'common.yaml#/x-properties/read-only'}
         offer: {$ref: 'common.yaml#/x-properties/read-only'}
         created_at: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -1034,6 +1035,7 @@ components:
         undeleted: {type: boolean, description: 'It is disabled only because it has come from the bin, so its developers can enable it'}
         suspended: {type: boolean, description: 'It is disabled, or has no enabled owner and no group, so its clients get no tokens. Set `enabled`, `owner` or `groups`'}
         known_secrets: {$ref: '#/components/schemas/KnownSecrets'}
+        only_admin_deletes: {type: boolean, description: 'The caller cannot delete it, because it has no owner, or an administrator has placed or disabled one of its clients. Not in lists'}
         warnings: {type: array, items: {type: string}, description: 'After a change that ends a suspension, it names the keys whose new tokens are still refused. After an undeletion, it names the keys that are gone'}
         owner_tenant: {type: string, description: 'The owning tenant, if another tenant shares this application'}
         share: {type: string, enum: [offered, active, ended], description: 'The sharing state, if another tenant shares this application'}
@@ -1127,6 +1129,7 @@ components:
         mapped: {$ref: 'common.yaml#/x-properties/read-only'}
         managed: {$ref: 'common.yaml#/x-properties/read-only'}
         new_secret_waiting: {$ref: 'common.yaml#/x-properties/read-only'}
+        only_admin_deletes: {$ref: 'common.yaml#/x-properties/read-only'}
         subscribed_scopes: {$ref: 'common.yaml#/x-properties/read-only'}
         missing_scopes: {$ref: 'common.yaml#/x-properties/read-only'}
         missing_audiences: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -1167,6 +1170,7 @@ components:
         unconfirmed_apis: {type: array, items: {type: string}, description: The subscribed APIs that no administrator has confirmed for its key manager}
         not_ready: {type: string, description: 'Why something is missing or unconfirmed, and what to do'}
         new_secret_waiting: {type: boolean, description: 'The key manager has replaced the secret by itself. `regenerate-secret` shows the new one, once'}
+        only_admin_deletes: {type: boolean, description: 'The caller cannot delete it, because an administrator has placed or disabled its client'}
         warnings: {type: array, items: {type: string}, description: 'What the key manager has done differently than it was asked, and what it cannot do for this key'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}

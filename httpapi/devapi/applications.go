@@ -64,19 +64,20 @@ type shareLine struct {
 type applicationLine struct {
 	ID string `json:"id"`
 	application
-	OwnerName    string        `json:"owner_name,omitempty"`    // the owner's username, for display
-	Own          bool          `json:"own,omitempty"`           // the caller is its owner
-	Suspended    bool          `json:"suspended,omitempty"`     // it is disabled, or has no enabled owner and no group
-	Undeleted    bool          `json:"undeleted,omitempty"`     // the bin has disabled it, so its developers may enable it
-	Warnings     []string      `json:"warnings,omitempty"`      // only after an undeletion, or a change that ends a suspension
-	KnownSecrets *knownSecrets `json:"known_secrets,omitempty"` // not in lists
-	Shares       []shareLine   `json:"shares,omitempty"`
-	Tenant       string        `json:"owner_tenant,omitempty"` // set if another tenant shares the application
-	Share        string        `json:"share,omitempty"`        // state of that share
-	Offer        *offer        `json:"offer,omitempty"`
-	CreatedAt    int64         `json:"created_at"` // seconds
-	UpdatedAt    int64         `json:"updated_at"`
-	Generation   uint64        `json:"generation"`
+	OwnerName        string        `json:"owner_name,omitempty"`         // the owner's username, for display
+	Own              bool          `json:"own,omitempty"`                // the caller is its owner
+	Suspended        bool          `json:"suspended,omitempty"`          // it is disabled, or has no enabled owner and no group
+	Undeleted        bool          `json:"undeleted,omitempty"`          // the bin has disabled it, so its developers may enable it
+	Warnings         []string      `json:"warnings,omitempty"`           // only after an undeletion, or a change that ends a suspension
+	KnownSecrets     *knownSecrets `json:"known_secrets,omitempty"`      // not in lists
+	OnlyAdminDeletes bool          `json:"only_admin_deletes,omitempty"` // not in lists
+	Shares           []shareLine   `json:"shares,omitempty"`
+	Tenant           string        `json:"owner_tenant,omitempty"` // set if another tenant shares the application
+	Share            string        `json:"share,omitempty"`        // state of that share
+	Offer            *offer        `json:"offer,omitempty"`
+	CreatedAt        int64         `json:"created_at"` // seconds
+	UpdatedAt        int64         `json:"updated_at"`
+	Generation       uint64        `json:"generation"`
 }
 
 // offer lists the scopes, grant types and redirect URIs of an application that another tenant has offered to
@@ -240,6 +241,7 @@ func (a *api) writeApplication(r *request, status int, app *state.Application, w
 	}
 	line.Warnings = warnings
 	line.KnownSecrets = known
+	line.OnlyAdminDeletes = applications.NeedsAdminToDelete(r.view, r.developer, app)
 	r.Response.Header.Set(fasthttp.HeaderETag, access.EntityTag(line.Generation))
 	return r.writeJSON(status, line)
 }

@@ -91,6 +91,8 @@ type keyLine struct {
 	UnconfirmedAPIs  []string `json:"unconfirmed_apis,omitempty"`
 	NotReady         string   `json:"not_ready,omitempty"` // why, and what to do
 
+	OnlyAdminDeletes bool `json:"only_admin_deletes,omitempty"`
+
 	Revocation *keyRevocation `json:"revocation,omitempty"` // after a leak
 }
 
@@ -111,6 +113,7 @@ func (a *api) lineOf(r *request, key *applications.Key) keyLine {
 		SecretWaiting: notices.SecretWaiting, Warnings: notices.Warnings, SubscribedScopes: notices.SubscribedScopes,
 		MissingScopes: notices.Missing.Scopes, MissingAudiences: notices.Missing.Audiences,
 		UnconfirmedAPIs: notices.Missing.UnconfirmedAPIs, NotReady: notices.Missing.Reason,
+		OnlyAdminDeletes: applications.NeedsAdminToDeleteKey(r.view, r.developer, k),
 	}
 }
 

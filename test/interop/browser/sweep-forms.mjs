@@ -41,6 +41,7 @@ async function settings(list, page, body, theirs, more) {
   return { page: `${page}/${name}?tab=settings`, edits: `${list}/${name}`, types: mine, stores, theirs, ...more }
 }
 const dialog = (page, opens, creates, types, more) => ({ page, opens: [opens], presses: 'Create', creates, types, ...more })
+const endsLeaked = { opens: ['End the old secret as leaked'], presses: 'End the old secret as leaked', shows: 'End the old secret as leaked' }
 const tenant = (page, types, stores, theirs, more) => ({ page, edits: '/tenants/default', types, stores, theirs, ...more })
 
 export const forms = {
@@ -190,6 +191,16 @@ export const forms = {
     const at = await application(n)
     await api('POST', `${at}/api-keys`, { key_type: 'PRODUCTION' })
     return { page: `${at}?tab=api-keys`, opens: ['Regenerate'], presses: 'Regenerate', once: true, shows: 'API keys' }
+  },
+  async 'parts/dialog Danger: leaked secret of a client'(n) {
+    await client(n)
+    await api('POST', `/clients/${n}/secret`, {})
+    return { page: `/clients/${n}?tab=secrets`, ...endsLeaked }
+  },
+  async 'parts/dialog Danger: leaked secret of a key'(n) {
+    const { page, record } = await key(n)
+    await api('POST', `${record}/secrets`, {})
+    return { page, ...endsLeaked }
   },
   'parts/dialog Danger: block': async (n) => ({ page: (await subscription(n)).page, opens: ['Manage', 'Block'], presses: 'Block', shows: 'blocked' }),
   async 'parts/review Decide'(n) {

@@ -18,6 +18,7 @@ import { apiList, Policy } from './api-access'
 import { Confirmation } from './api-confirmation'
 import { APIForm } from './api-form'
 import type { API } from './api-operations'
+import { AccessReport } from './api-report'
 import { NewVersion } from './api-version'
 import { MCPForm, Setup } from './mcp'
 
@@ -131,6 +132,7 @@ export const OneAPI = ({ id }: { id: string }) => {
       ]}
       tabs={[
         owns(a) && { id: 'subscriptions', label: 'subs.title', content: <Decisions api={name} /> },
+        admin && { id: 'callers', label: 'report.title', content: <AccessReport id={id} name={name} /> },
         owns(a) && { id: 'usage', label: 'calls.title', content: <APIUsage name={name} /> },
         !isMCP && {
           id: 'operations',

@@ -9,6 +9,7 @@ import { WouldPass } from '../parts/carried'
 import { Danger } from '../parts/dialog'
 import { Addresses, Examples, forExamples } from '../parts/examples'
 import { Failure } from '../parts/failure'
+import { EndLeakedSecret } from '../parts/leaked-secret'
 import { builtIn } from '../parts/mapping'
 import { ConnectGatewayNext } from '../parts/next-step'
 import { WriteButton } from '../parts/offer'
@@ -75,21 +76,23 @@ export const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
       actions={
         <>
           {k.consumer_key && revokeButton}
-          <Delete
-            back={toApplication}
-            title={k.consumer_key ?? keyId}
-            changes={lists}
-            text={
-              <>
-                {t('apps.delete_key_help')}
-                <AccessPreview
-                  of={['delete key', path]}
-                  ask={() => tryCall('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })}
-                />
-              </>
-            }
-            act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })}
-          />
+          {!k.only_admin_deletes && (
+            <Delete
+              back={toApplication}
+              title={k.consumer_key ?? keyId}
+              changes={lists}
+              text={
+                <>
+                  {t('apps.delete_key_help')}
+                  <AccessPreview
+                    of={['delete key', path]}
+                    ask={() => tryCall('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })}
+                  />
+                </>
+              }
+              act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })}
+            />
+          )}
         </>
       }
       notices={
@@ -199,6 +202,22 @@ export const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
           <Stack>
             <Copyable label={t('apps.consumer_key')} value={k.consumer_key} />
             {k.state === 'created' && keepsSecrets(manager) && <Secrets path={path} />}
+            {k.state === 'created' && k.key_manager === builtIn && (
+              <Group>
+                <EndLeakedSecret
+                  title={k.consumer_key}
+                  changes={lists}
+                  act={async () =>
+                    setRevoked(
+                      await call('post', '/devportal/v1/applications/{id}/keys/{key}/end-leaked-secret', {
+                        path,
+                        query: { wait: 'gateways' },
+                      }),
+                    )
+                  }
+                />
+              </Group>
+            )}
           </Stack>
         </Section>
       )}

@@ -104,7 +104,7 @@ const Ours = ({ a }: { a: Application }) => {
   const made = making.told
   const { admin } = useRights()
   const isBlocked = useSubscriptions(id).data?.some((s) => s.state === 'blocked')
-  const mayDelete = admin || (Boolean(a.owner) && !isBlocked)
+  const mayDelete = admin || !(a.only_admin_deletes || isBlocked)
   const [revoked, setRevoked] = useState<KeyRevocation[]>([])
   // A developer revokes key by key. One key that fails must not spare the others.
   const revoke = async () => {

@@ -1,6 +1,6 @@
 import { Checkbox, Code, Group, NativeSelect, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQueries, useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
+import { Fragment, useState } from 'react'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -16,7 +16,7 @@ import { useOperations, type Operation } from './openapi'
 import { Empty, Section, Small, State } from './parts'
 import { ListPicker } from './picker'
 import { Receipt } from './receipt'
-import { refs } from './record'
+import { Ref } from './record'
 import { finder } from './references'
 import { anyPath, firstToTry, metSet, requestFor } from './request'
 import { quote } from './snippets'
@@ -44,6 +44,11 @@ export const useAPIKeys = (id: string) =>
     queryKey: ['applications', id, 'api-keys'],
     queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items,
   })
+
+const TitledAPI = ({ name }: { name: string }) => {
+  const { title, version } = useEntry(name).data ?? {}
+  return <Ref of="catalogue" value={name} name={title && [title, version].filter(Boolean).join(' ')} />
+}
 
 /** APIKeys lists an application's API keys, and creates, regenerates and revokes them. */
 export const APIKeys = ({ id }: { id: string }) => {
@@ -90,7 +95,15 @@ export const APIKeys = ({ id }: { id: string }) => {
               },
               {
                 head: t('api_keys.apis'),
-                cell: (k) => (k.apis.length > 0 ? refs('catalogue', [...k.apis, ...(k.successors ?? [])]) : t('api_keys.all_apis')),
+                cell: (k) =>
+                  k.apis.length > 0
+                    ? [...k.apis, ...(k.successors ?? [])].map((api, i) => (
+                        <Fragment key={api}>
+                          {i > 0 && ', '}
+                          <TitledAPI name={api} />
+                        </Fragment>
+                      ))
+                    : t('api_keys.all_apis'),
               },
               { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
               { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },

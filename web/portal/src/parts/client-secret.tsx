@@ -1,14 +1,17 @@
 import { Group, NativeSelect, PasswordInput, Stack, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { call } from '../api/client'
+import type { components } from '../api/schema'
 import { duration, moment, useText } from '../text/text'
 import { useAct } from './act'
 import { Dialog, Once } from './dialog'
 import { Failure } from './failure'
 import { useEdit, useForm } from './form'
+import { EndLeakedSecret } from './leaked-secret'
 import { WriteButton } from './offer'
 import { Section } from './parts'
 import { askToEndSecret } from './question'
+import { Receipt } from './receipt'
 import { Form, Submit } from './submit'
 import { localTime, secondsOf } from './time'
 
@@ -33,6 +36,9 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
       call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, match: `"${c.generation}"`, body: { previous_secret_keep: 0 } }),
     lists,
   )
+  const [receipt, setReceipt] = useState<components['schemas']['Revocation']>()
+  const endLeaked = async () =>
+    setReceipt(await call('post', '/admin/v1/clients/{id}/end-leaked-secret', { path: { id: c.client_id }, query: { wait: 'gateways' } }))
   const close = () => setDialog(undefined)
   return (
     <Section title={t('secret.title')}>
@@ -60,15 +66,18 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
                 {t('secret.end_previous')}
               </WriteButton>
             )}
+            <EndLeakedSecret title={c.client_id} act={endLeaked} changes={lists} />
           </Group>
         )}
         <Failure error={revoke.error} />
+        {receipt && <Receipt of={receipt} waiting={false} />}
       </Stack>
       <Dialog title={t('clients.rotate')} opened={dialog === 'rotate'} onClose={close}>
         <Rotate
           client={c}
           done={(secret) => {
             close()
+            setReceipt(undefined)
             setGenerated(secret)
           }}
         />

@@ -4,6 +4,7 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { Failure } from './failure'
+import { Grant } from './grant'
 import { fewRows, Listing, Rows, type Asked, type Column } from './listing'
 import { builtIn } from './mapping'
 import { WriteButton } from './offer'
@@ -87,7 +88,7 @@ export const Decisions = ({ api }: { api?: string }) => {
           search={t('common.search_names')}
           rowKey={(s) => s.id}
           empty={t('subs.empty')}
-          columns={columns}
+          columns={columns.toSpliced(-2, 0, { head: t('report.granted_by'), cell: (s) => <Grant of={s} /> })}
         />
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}

@@ -206,6 +206,9 @@ export const de: Record<Key, string> = {
   'secret.ends_previous': 'Das vorherige Secret gilt noch und ist vielleicht in Gebrauch. Ein neues Secret beendet es sofort.',
   'secret.set_expiry': 'Ablauf festlegen',
   'secret.end_previous': 'Voriges Secret beenden',
+  'secret.end_leaked': 'Altes Secret als bekannt geworden beenden',
+  'secret.end_leaked_help':
+    'Erzeugen Sie zuerst ein neues Secret und starten Sie die Aufrufer damit neu. Danach beendet dies das alte Secret und die Tokens, die es erhalten hat. Das neue Secret und seine Tokens bleiben gültig.',
   'secret.chosen': 'Secret aus Ihrem Secret-Speicher',
   'secret.chosen_help': 'Lassen Sie das Feld leer, um eines zu erzeugen.',
   'secret.expiry': 'Gültig bis',
@@ -573,7 +576,8 @@ export const de: Record<Key, string> = {
   'apps.before.ends': 'wird sofort widerrufen, weil es bekannt geworden ist',
   'apps.before_help': 'Das alte Secret gilt sofort nicht mehr.',
   'apps.leaked': 'Das alte Secret ist bekannt geworden',
-  'apps.leaked_help': 'Alle Tokens, die dieser Schlüssel bisher erhalten hat, werden ebenfalls widerrufen.',
+  'apps.leaked_help':
+    'Alle Tokens, die dieser Schlüssel bisher erhalten hat, werden ebenfalls widerrufen. Seine Aufrufer scheitern, bis sie das neue Secret haben.',
   'apps.revoke_help':
     'Gateways lehnen alle Tokens ab, die dieser Schlüssel bisher erhalten hat. Das Secret erhält weiterhin neue. Wenn es bekannt geworden ist, erzeugen Sie stattdessen ein neues Secret.',
   'apps.for_ever': 'bis zum Widerruf',

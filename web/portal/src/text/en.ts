@@ -200,6 +200,9 @@ export const en = {
   'secret.ends_previous': 'The previous secret still works, and may be in use. A new secret ends it at once.',
   'secret.set_expiry': 'Set expiry',
   'secret.end_previous': 'End the previous secret',
+  'secret.end_leaked': 'End the old secret as leaked',
+  'secret.end_leaked_help':
+    'First make a new secret, and restart the callers with it. This then ends the old secret and the tokens that it got. The new secret and its tokens stay valid.',
   'secret.chosen': 'Secret from your secret store',
   'secret.chosen_help': 'Leave it empty to generate one.',
   'secret.expiry': 'Valid until',
@@ -563,7 +566,7 @@ export const en = {
   'apps.before.ends': 'is revoked now, because it has leaked',
   'apps.before_help': 'The old secret stops working immediately.',
   'apps.leaked': 'The old secret has leaked',
-  'apps.leaked_help': 'All tokens that this key has got so far are revoked, too.',
+  'apps.leaked_help': 'All tokens that this key has got so far are revoked, too, so its callers fail until they have the new secret.',
   'apps.revoke_help':
     'Gateways refuse all tokens that this key has got so far. The secret still gets new ones; if it has leaked, choose “New secret” instead.',
   'apps.for_ever': 'until revoked',
