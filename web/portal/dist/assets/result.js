@@ -1,1 +1,1 @@
-import{$r as e,Gr as t}from"./index.js";var n=e(t(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
+import{Kr as e,ei as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
