@@ -17,6 +17,8 @@ import (
 type Preview struct {
 	Problems []*validation.FieldError `json:"problems"` // one per broken rule; empty if the registration is valid
 	Warnings []*validation.FieldError `json:"warnings"` // settings that are allowed but risky
+
+	KeepsSecret bool `json:"keeps_secret,omitempty"` // the chosen secret is the current one, so nothing would be rotated
 }
 
 // placeholderID replaces the client ID in a preview when the ID is yet to be generated.
@@ -41,7 +43,9 @@ func (r *Registry) PreviewRegistration(
 		p.Problems = append(p.Problems, metadataError("client_id", "a client with this id is already registered; choose another id"))
 	}
 
-	if r.endsValidSecret(v, old, draft.SecretChange.Chosen) {
+	chosen := draft.SecretChange.Chosen
+	p.KeepsSecret, _ = r.cfg.Keys.isStoredAs(v, chosen, old.CurrentSecret()) // checkNotRetired reports the error
+	if chosen != (Secret{}) && !p.KeepsSecret && hasValidPrevious(old, r.nowUnix(v)*1000) {
 		p.Warnings = append(p.Warnings, metadataError("client_secret", "the previous secret still works and may be in use, and a new secret ends it at once"))
 	}
 
@@ -68,15 +72,6 @@ func (r *Registry) PreviewRegistration(
 		}
 	}
 	return p, nil
-}
-
-// endsValidSecret reports whether choosing a secret for c would push out a previous one that still works.
-func (r *Registry) endsValidSecret(v *state.View, c *state.Client, chosen Secret) bool {
-	if chosen == (Secret{}) || !hasValidPrevious(c, r.nowUnix(v)*1000) {
-		return false
-	}
-	isCurrent, _ := r.cfg.Keys.isStoredAs(v, chosen, c.CurrentSecret()) // checkNotRetired reports the error
-	return !isCurrent
 }
 
 // collectWarnings returns a warning for each setting that is allowed but risky.

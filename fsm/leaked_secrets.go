@@ -44,6 +44,13 @@ func (s step) endLeakedSecrets(c *command.EndLeakedSecrets) command.Result {
 		return r
 	}
 
+	// Each has a secret of its own, and nothing tells which of them the thief has started.
+	for _, child := range s.Agents(client.GetTenant(), s.DescendantIDs(client.GetTenant(), client.GetId())) {
+		if mayRun(child) {
+			s.stopOne(child, state.StoppedForParent)
+		}
+	}
+
 	for _, holder := range slices.Backward(holders) {
 		s.revokeUnnamedTokens(holder, leaked)
 		for _, secret := range leaked {

@@ -32,6 +32,7 @@ type Access struct {
 	KeyManager  string `json:"key_manager,omitempty"`
 	APIKey      string `json:"api_key,omitempty"`
 	KeyType     string `json:"key_type,omitempty"`
+	StartedBy   string `json:"started_by,omitempty"`
 
 	Scopes     []string `json:"scopes"`
 	UserScopes []string `json:"user_scopes"`
@@ -90,6 +91,9 @@ func (l *listing) addHolder(holder string) error {
 	if err != nil {
 		return err
 	}
+	if callers, err = l.addChildAgents(callers); err != nil {
+		return err
+	}
 
 	at := l.apiPair.after
 	for _, c := range callers {
@@ -119,6 +123,32 @@ func (l *listing) addHolder(holder string) error {
 		l.rows = append(l.rows, row)
 	}
 	return nil
+}
+
+// addChildAgents returns the callers with the agents that they have started, which have their subscriptions.
+func (l *listing) addChildAgents(callers []caller) ([]caller, error) {
+	isListed := map[state.ClientRef]bool{}
+	for _, c := range callers {
+		isListed[c.client] = true
+	}
+
+	all := slices.Clip(callers)
+	for _, c := range callers {
+		agent := l.after.v.Client(l.tenant, c.client.ID).GetAgent()
+		if c.client.KeyManager != 0 || agent == nil || agent.Parent() != "" {
+			continue
+		}
+		ids, err := l.after.v.DescendantIDs(l.tenant, c.client.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			if ref := (state.ClientRef{Tenant: l.tenant, ID: id}); !isListed[ref] {
+				all = append(all, caller{client: ref, isSandbox: c.isSandbox})
+			}
+		}
+	}
+	return all, nil
 }
 
 // hasEnded reports whether the caller is a suspended API key, or a key or an agent whose time is over.
@@ -157,6 +187,7 @@ func (l *listing) identify(holder string, c caller) Access {
 		row.KeyManager = applications.DescribeSubscriber(v, &state.Subscription{Tenant: l.tenant, Holder: c.client.Holder()}).KeyManager
 		if client := v.Client(l.tenant, c.client.ID); c.client.KeyManager == 0 {
 			row.Name = cmp.Or(row.Name, client.GetName())
+			row.StartedBy = client.GetAgent().Parent()
 			owner = cmp.Or(owner, client.GetAgent().GetOwner())
 		}
 	}
@@ -206,12 +237,13 @@ func (l *listing) addGrant(row *Access, holder string, c caller) error {
 func (c *Callers) WriteCSV(to io.Writer) error {
 	records := [][]string{{
 		"api", "kind", "name", "application", "owner", "client_id", "key_manager", "api_key", "key_type", "scopes", "user_scopes", "plan",
-		"granted_by", "approved_by", "granted_at", "last_used_at", "last_used_within",
+		"granted_by", "approved_by", "granted_at", "last_used_at", "last_used_within", "started_by",
 	}}
 	for _, a := range c.Items {
 		cells := []string{
 			c.API, a.Kind, a.Name, a.Application, a.Owner, a.ClientID, a.KeyManager, a.APIKey, a.KeyType, strings.Join(a.Scopes, " "),
-			strings.Join(a.UserScopes, " "), a.Plan, a.GrantedBy, a.ApprovedBy, formatTime(a.GrantedAt), formatTime(a.LastUsedAt), a.LastUsedWithin,
+			strings.Join(a.UserScopes, " "), a.Plan, a.GrantedBy, a.ApprovedBy, formatTime(a.GrantedAt), formatTime(a.LastUsedAt),
+			a.LastUsedWithin, a.StartedBy,
 		}
 		for i, cell := range cells {
 			cells[i] = counts.DefuseCell(cell)

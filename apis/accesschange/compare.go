@@ -223,7 +223,9 @@ func (s *version) listScopesOfKey(c caller) ([]string, error) {
 		return nil, err
 	}
 
-	holder := policy.ForKey(s.v, s.tenant, policy.Key{Application: cmp.Or(app, c.app), Owner: owner, IsSandbox: c.isSandbox})
+	key := policy.Key{Application: cmp.Or(app, c.app), Owner: owner, IsSandbox: c.isSandbox}
+	key.IsApproved = key.Application.GetOwner() == "" && (c.apiKey == nil || c.apiKey.GetApproved())
+	holder := policy.ForKey(s.v, s.tenant, key)
 	scopes, err := holder.ListScopesAt(s.api.GetName())
 	return slices.DeleteFunc(scopes, func(name string) bool { return !keyNames(c.apiKey, name) }), err
 }

@@ -1291,6 +1291,7 @@ components:
       properties:
         problems: {type: array, items: {$ref: '#/components/schemas/FieldRemark'}, description: Empty if the request would be accepted}
         warnings: {type: array, items: {$ref: '#/components/schemas/FieldRemark'}, description: Risky settings that would be accepted}
+        keeps_secret: {type: boolean, description: 'The chosen secret is the current one, so nothing would be rotated'}
     FieldRemark:
       type: object
       required: [field, detail]

@@ -392,6 +392,7 @@ components:
         owner: {type: string, description: Of its application or agent}
         client_id: {type: string}
         key_manager: {type: string}
+        started_by: {type: string, description: The agent that has started this one}
         api_key: {type: string, description: The ID of an API key}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that count in a token for itself"}

@@ -692,6 +692,9 @@ type AccessReportRow struct {
 	// Scopes Those of the API's scopes that count in a token for itself
 	Scopes []string `json:"scopes"`
 
+	// StartedBy The agent that has started this one
+	StartedBy string `json:"started_by,omitzero"`
+
 	// UserScopes Those that count in the token of a user who has the roles for them
 	UserScopes []string `json:"user_scopes"`
 }
@@ -4172,6 +4175,9 @@ type RegistrationPolicyRequest struct {
 
 // RegistrationPreview defines model for RegistrationPreview.
 type RegistrationPreview struct {
+	// KeepsSecret The chosen secret is the current one, so nothing would be rotated
+	KeepsSecret *bool `json:"keeps_secret,omitzero"`
+
 	// Problems Empty if the request would be accepted
 	Problems []FieldRemark `json:"problems"`
 

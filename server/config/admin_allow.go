@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 )
 
 // AdminNetworks returns the networks of admin_allow.
@@ -19,7 +20,13 @@ func (c Config) AdminNetworks() ([]netip.Prefix, error) {
 }
 
 func (c Config) validateAdminAllow(k *checker) {
-	if _, err := c.AdminNetworks(); err != nil {
+	networks, err := c.AdminNetworks()
+	if err != nil {
 		k.addError("admin_allow", err.Error(), "write it as 10.0.0.0/8, 192.0.2.7/32 or fd00::/8")
+	}
+
+	hasLoopback := func(network netip.Prefix) bool { return network.Contains(netip.AddrFrom4([4]byte{127, 0, 0, 1})) }
+	if len(c.Apply) > 0 && len(networks) > 0 && !slices.ContainsFunc(networks, hasLoopback) {
+		k.addError("admin_allow", "would keep the node from applying its own files", "add 127.0.0.1/32", "apply")
 	}
 }

@@ -168,3 +168,37 @@ func TestTheReportOfAccessNamesTheApproverAndThePlan(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{"orders", "client", "'=Till"}, records[1][:3])
 }
+
+func TestTheReportOfAccessHasChildAgentsUntilALeakStopsThem(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("apis", object{"name": "orders"})
+	parent := s.newAgent("bot", s.userID("alice"), nil)
+	s.subscribe("orders", object{"client_id": "bot"})
+	child := parent.startChild()
+	token := child.ownToken()
+
+	rows := s.readAccessReport("orders")
+	require.Len(t, rows, 2)
+	isChild := func(row admin.AccessReportRow) bool { return row.ClientID == child.id && row.StartedBy == "bot" }
+	assert.True(t, slices.ContainsFunc(rows, isChild))
+
+	s.expectCLI(0, "client", "rotate-secret", "bot", "--leaked")
+	assert.True(t, s.isRevoked(token))
+	assert.Len(t, s.readAccessReport("orders"), 1)
+}
+
+func TestTheReportOfAccessGivesAnAdministratorsKeyAScopeWithARole(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "boss"})
+	s.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
+	s.create("apis", object{"name": "orders", "operations": []object{{"path": "/*", "scopes": []string{"pay"}}}})
+	app := s.createApp("Shop")
+	s.subscribe("orders", object{"application": path.Base(app)})
+	s.Await(201, "POST", app+"/api-keys", object{"name": "key"})
+
+	rows := s.readAccessReport("orders")
+	require.Len(t, rows, 1)
+	assert.Equal(t, []string{"pay"}, rows[0].Scopes)
+}

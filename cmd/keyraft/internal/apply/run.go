@@ -244,7 +244,8 @@ func (p *Plan) saveRecord(ctx context.Context, s *Step, current *stored, sent ob
 // noteStoredForm explains a difference that is left after the server has received the file's value.
 func (s *Step) noteStoredForm(c Change) {
 	isOnlyRead := s.kind.name == kindIssuer && c.Member == "metadata" // the server keeps the certificates in it
-	if c.To != nil && !isOnlyRead {                                   // null asks for the default, whatever that is
+	mayBeHidden := s.kind.name == "Webhook" && c.Member == "url"      // from readers, since it can hold a credential
+	if c.To != nil && !isOnlyRead && !mayBeHidden {                   // null asks for the default, whatever that is
 		s.addNote("the server has stored %s as %s; write it that way", formatPath(c.Member), formatShort(c.From))
 	}
 }

@@ -83,6 +83,9 @@ func formatAccessRow(row admin.AccessReportRow) map[string]any {
 	if row.KeyManager != "resident" {
 		client += " at " + row.KeyManager
 	}
+	if row.StartedBy != "" {
+		client += ", started by " + row.StartedBy
+	}
 	credentials := map[string]string{
 		"client": client, "api_key": "API key " + row.APIKey, "application": "no key yet", "other_clients": "any other client",
 		"anonymous": "no credential",

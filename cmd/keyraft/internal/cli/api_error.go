@@ -104,7 +104,7 @@ func (a *api) errorHint(r request, e *apiError) string {
 		return "run 'keyraft login' again"
 	case e.status == http.StatusUnauthorized:
 		return "check KEYRAFT_TOKEN, --token or --token-file"
-	case e.code == "forbidden" && strings.Contains(e.text, "; "): // the server says what to do
+	case (e.code == "forbidden" || e.code == "access_denied") && strings.Contains(e.text, "; "): // the server says what to do
 		return ""
 	case e.status == http.StatusForbidden && r.path == cliLoginPath:
 		return ""

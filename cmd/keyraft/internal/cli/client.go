@@ -142,7 +142,7 @@ func (f *clientFlags) read(c console, path string) ([]byte, error) {
 	if path != "-" {
 		return usage.ReadFile(path, limit)
 	}
-	return usage.ReadStdin(c.In, limit)
+	return usage.ReadStdin(c.In, "a client", limit)
 }
 
 func newClientCreateCommand(c console, dial dialer) *cobra.Command {

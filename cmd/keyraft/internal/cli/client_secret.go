@@ -3,7 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -94,6 +94,9 @@ already, nothing is rotated, so the command is safe to repeat.`,
 			}
 			call := admin.RotateClientSecret(args[0], admin.RotateSecretRequest{}).WithBody(body)
 			if leak.leaked {
+				if err := api.refuseCurrentSecret(cmd.Context(), args[0], body["client_secret"]); err != nil {
+					return err
+				}
 				body["keep"] = "0"
 				return leak.rotateClient(cmd.Context(), api, args[0], call, f.chooseView(&out))
 			}
@@ -141,17 +144,39 @@ func (a *api) confirmClientRotation(ctx context.Context, id string, chosen any, 
 		return nil
 	}
 
-	if chosen != nil { // only the server can tell whether it is the current one, which rotates nothing
-		var found admin.RegistrationPreview
-		if err := a.sendAs(ctx, admin.PreviewClientChange(id, admin.ClientPatch{"client_secret": chosen}), &found); err != nil {
-			return err
-		}
-		isOfSecret := func(r admin.FieldRemark) bool { return r.Field == "client_secret" }
-		if !slices.ContainsFunc(found.Warnings, isOfSecret) || slices.ContainsFunc(found.Problems, isOfSecret) {
-			return nil
-		}
+	isKept, err := a.isCurrentSecret(ctx, id, chosen)
+	if err != nil {
+		return err
+	}
+	if isKept {
+		return nil
 	}
 	return a.confirmEndOfPreviousSecret()
+}
+
+// isCurrentSecret reports whether choosing a secret would rotate nothing. chosen may be nil.
+func (a *api) isCurrentSecret(ctx context.Context, id string, chosen any) (bool, error) {
+	if chosen == nil {
+		return false, nil
+	}
+	var found struct {
+		KeepsSecret bool `json:"keeps_secret"`
+	}
+	err := a.sendAs(ctx, admin.PreviewClientChange(id, admin.ClientPatch{"client_secret": chosen}), &found)
+	return found.KeepsSecret, err
+}
+
+// refuseCurrentSecret fails if a leaked secret would be replaced by itself.
+func (a *api) refuseCurrentSecret(ctx context.Context, id string, chosen any) error {
+	isKept, err := a.isCurrentSecret(ctx, id, chosen)
+	if err != nil {
+		return err
+	}
+	if isKept {
+		return fmt.Errorf("the file holds the current secret, which would go on working, so nothing was changed; put a new one there, "+
+			"or if it has replaced the leaked one already, run 'keyraft client update %s --leaked'", shellWord(id))
+	}
+	return nil
 }
 
 func (a *api) confirmEndOfPreviousSecret() error {

@@ -168,6 +168,10 @@ func TestALeakedSecretOfAClientCanEndAtOnce(t *testing.T) {
 	assert.Equal(t, 401, e.requestToken("orders", first))
 	orders := e.AsClient("orders", strings.TrimSpace(second))
 	assert.Equal(t, false, orders.Expect(200, "POST", "/oauth2/introspect", "token="+token).JSON["active"])
+
+	file := filepath.Join(t.TempDir(), "current")
+	writeTestFile(t, file, second)
+	e.line(1, "client rotate-secret orders --leaked --secret-file "+file).says("holds the current secret").wroteNothing()
 }
 
 func TestARotationThatEndsAValidSecretNeedsYes(t *testing.T) {

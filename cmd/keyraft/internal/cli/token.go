@@ -135,7 +135,7 @@ func tokenArgument(c console, args []string) (string, error) {
 	case len(args) == 0 && c.Interactive:
 		return "", usage.Errorf("TOKEN is missing; give it, or - to read it from standard input")
 	default:
-		text, err := usage.ReadStdin(c.In, 64<<10)
+		text, err := usage.ReadStdin(c.In, "a token", 64<<10)
 		if err != nil {
 			return "", err
 		}

@@ -86,7 +86,7 @@ func readPassword(c console, path string) (string, error) {
 	case path == "":
 		return "", usage.Errorf("the password is missing; use --password-file FILE, or - to read it from standard input")
 	case path == "-":
-		text, err = usage.ReadStdin(c.In, limit)
+		text, err = usage.ReadStdin(c.In, "a password", limit)
 	default:
 		text, err = usage.ReadFile(path, limit)
 	}

@@ -80,11 +80,11 @@ func readFile(path string, limit int64, checkHead func([]byte) error) ([]byte, e
 	return text.Bytes(), nil
 }
 
-// ReadStdin is ReadFile for standard input.
-func ReadStdin(in io.Reader, limit int64) ([]byte, error) {
+// ReadStdin is ReadFile for standard input. what names its content, as in "a token".
+func ReadStdin(in io.Reader, what string, limit int64) ([]byte, error) {
 	text, err := textfile.Read(in, limit)
 	if errors.Is(err, textfile.ErrTooLarge) {
-		return nil, Errorf("standard input holds more than %s, which is too large", progress.FormatBytes(limit))
+		return nil, Errorf("standard input holds more than %s, which is too large for %s", progress.FormatBytes(limit), what)
 	}
 	if err != nil {
 		return nil, Errorf("standard input: %v", err)
