@@ -1,5 +1,5 @@
 // Package apiimport converts OpenAPI 2 and 3 documents, and the api.yaml of WSO2's apictl, to the rules of an API
-// (ADR 43). It reads no files and makes no requests. What it cannot convert, it closes or reports.
+// (ADR 43). It makes no requests, and Convert reads no files. What it cannot convert, it closes or reports.
 package apiimport
 
 import (
@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
@@ -155,7 +156,7 @@ type converter struct {
 // Once it knows which API the document describes, it calls standInsFor. The result maps security schemes
 // that gateways cannot check, such as Basic, to the scope that a token needs in their place, or to "" for any token.
 func Convert(document string, standInsFor func(Heading) map[string]string) (*Result, error) {
-	c := &converter{reader: newReader(document), standInsFor: standInsFor, Result: Result{Scopes: map[string]Scope{}}}
+	c := &converter{reader: readDocument(document), standInsFor: standInsFor, Result: Result{Scopes: map[string]Scope{}}}
 	switch root := c.root; {
 	case root.has("openapi"), root.has("swagger"):
 		c.convertOpenAPI()
@@ -186,7 +187,7 @@ var (
 
 // nameOf turns a title into a name that fits a proxy's configuration.
 func nameOf(title string) string {
-	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(shorten(title, maxName)), "-"), "-")
+	return strings.Trim(notInName.ReplaceAllString(strings.ToLower(shorten(norm.NFC.String(title), maxName)), "-"), "-")
 }
 
 func versionOf(v value) string { return notInVersion.ReplaceAllString(shorten(v.text(), maxName), "-") }

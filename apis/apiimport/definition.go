@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"strings"
 )
 
@@ -14,7 +15,7 @@ const definitionMember = "x-keyraft-definition"
 // AttachDefinition returns an api.yaml of apictl that lists no operations together with its project's OpenAPI document, from which Convert
 // then takes them. Any other document stays as it is. read gets a path within the project, and its errors are passed on unless they are
 // fs.ErrNotExist.
-func AttachDefinition(document string, read func(name string) ([]byte, error)) (string, error) {
+func AttachDefinition(document string, read ReadFunc) (string, error) {
 	root := newReader(document).root
 	project := root.find("data").isObject() && strings.EqualFold(root.find("type").prose(maxName), "api")
 	if !project || len(root.find("data", "operations").items()) > 0 || root.has(definitionMember) {
@@ -27,10 +28,16 @@ func AttachDefinition(document string, read func(name string) ([]byte, error)) (
 			continue
 		}
 		if err != nil {
-			return "", err
+			return "", fmt.Errorf("read %s: %w", name, err)
+		}
+		whole, err := AttachFiles(path.Base(name), string(definition), func(other string) ([]byte, error) {
+			return read(path.Join(path.Dir(name), other))
+		})
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", name, err)
 		}
 
-		member := fmt.Sprintf("%q: %s", definitionMember, quote(definition))
+		member := fmt.Sprintf("%q: %s", definitionMember, quote(whole))
 		if jsonStart.MatchString(document) {
 			return strings.Replace(document, "{", "{"+member+",", 1), nil
 		}
@@ -40,8 +47,8 @@ func AttachDefinition(document string, read func(name string) ([]byte, error)) (
 }
 
 // quote returns a text as a string that is valid in both JSON and YAML.
-func quote(text []byte) []byte {
-	quoted, _ := json.Marshal(string(text)) // a string always encodes
+func quote(text string) []byte {
+	quoted, _ := json.Marshal(text) // a string always encodes
 	return quoted
 }
 
@@ -49,7 +56,7 @@ func quote(text []byte) []byte {
 // WSO2 exempts its operation.
 func (c *converter) convertDefinition(at value, transport, credential rule) {
 	d := &converter{
-		reader: newReader(at.text()), Result: Result{Scopes: c.Scopes}, isWSO2: true,
+		reader: readDocument(at.text()), Result: Result{Scopes: c.Scopes}, isWSO2: true,
 		standInsFor: func(Heading) map[string]string { return c.standIns },
 	}
 	d.convertOpenAPI()

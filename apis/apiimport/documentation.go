@@ -125,7 +125,7 @@ func lineOf(v value) string {
 // follow is resolve for a value that may be anything. A broken reference gives an empty value.
 func (v value) follow() value {
 	if v.isObject() {
-		v, _ = v.resolve()
+		v = v.resolve()
 	}
 	if v.err != nil {
 		v.err = nil // if it has run out of work, the next step fails again

@@ -101,12 +101,13 @@ type publisher struct {
 	side    *reader
 	encoder *jsontext.Encoder
 	packed  bytes.Buffer
-	room    int
+	room    int   // bytes in packed
+	limit   int64 // bytes of JSON
 }
 
 // publish returns the compressed copy of a document, or says why there is none within room bytes.
 func publish(root *yaml.Node, room int) ([]byte, error) {
-	p := &publisher{side: newSideReader(root), room: room}
+	p := &publisher{side: newSideReader(root), room: room, limit: maxDownload}
 	packer := gzip.NewWriter(&p.packed)
 	p.encoder = jsontext.NewEncoder(packer, jsontext.AllowInvalidUTF8(true))
 
@@ -123,7 +124,7 @@ func publish(root *yaml.Node, room int) ([]byte, error) {
 }
 
 func (p *publisher) write(node *yaml.Node, at position) error {
-	if p.encoder.OutputOffset() > maxDownload || p.packed.Len() > p.room || p.encoder.StackDepth() > maxDepth {
+	if p.encoder.OutputOffset() > p.limit || p.packed.Len() > p.room || p.encoder.StackDepth() > maxDepth {
 		return errTooLarge
 	}
 

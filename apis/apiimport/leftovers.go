@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
@@ -15,6 +16,9 @@ var swaggerSections = []string{"definitions", "parameters", "responses"}
 
 // componentRef matches the start of a reference to a component, or to a part of it. A discriminator's mapping has such strings too.
 var componentRef = lazyregexp.New(`"#/(components/[^/"]+|definitions|parameters|responses)/([^/"]+)`)
+
+// discriminatorMapping matches a mapping, whose values may be the bare names of schemas.
+var discriminatorMapping = lazyregexp.New(`"mapping":(\{[^{}]*\})`)
 
 type component struct{ section, name string }
 
@@ -82,13 +86,21 @@ func listUsers(document jsonObject) (texts []jsontext.Value) {
 // findUsed returns the components to which texts refer, also through other components.
 func findUsed(components map[component]jsontext.Value, texts []jsontext.Value) map[component]bool {
 	used := map[component]bool{}
+	use := func(c component) {
+		if !used[c] {
+			used[c] = true
+			texts = append(texts, components[c])
+		}
+	}
+
 	for i := 0; i < len(texts); i++ {
 		for _, ref := range componentRef.FindAllSubmatch(texts[i], -1) {
 			name, _ := url.PathUnescape(string(ref[2])) // "" is found nowhere
-			c := component{string(ref[1]), pointerEscapes.Replace(name)}
-			if !used[c] {
-				used[c] = true
-				texts = append(texts, components[c])
+			use(component{string(ref[1]), pointerEscapes.Replace(name)})
+		}
+		for _, mapping := range discriminatorMapping.FindAllSubmatch(texts[i], -1) {
+			for _, m := range splitObject(mapping[1]) {
+				use(component{"components/schemas", strings.Trim(string(m.value), `"`)})
 			}
 		}
 	}

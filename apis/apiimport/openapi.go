@@ -121,7 +121,7 @@ func readServers(list value) (address, base string) {
 
 func (c *converter) readScopes() {
 	for _, scheme := range c.schemes.members() {
-		if scheme, _ = scheme.resolve(); kindOf(scheme) != otherScheme {
+		if scheme = scheme.resolve(); kindOf(scheme) != otherScheme {
 			c.tokenSchemes++
 		}
 
@@ -161,11 +161,7 @@ func (c *converter) addScope(at value, name string, scope Scope) {
 }
 
 func (c *converter) convertPathItem(item value, base string, path template) {
-	item, isWhole := item.resolve()
-	if !isWhole {
-		c.addOperation(operation{at: item, template: path})
-	}
-
+	item = item.resolve()
 	ofPath := c.ofDocument
 	for name, member := range item.members() {
 		if strings.HasPrefix(name, "x-") {
@@ -175,10 +171,8 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 
 	convert := func(method string, at value) {
 		o := operation{at: at, item: item, method: strings.ToUpper(method), template: path}
-		at, isWhole := at.required().resolve()
-		if isWhole {
-			o.rule = c.findRule(at).and(at, ofPath)
-		}
+		at = at.required().resolve()
+		o.rule = c.findRule(at).and(at, ofPath)
 
 		servers := at.get("servers")
 		if len(servers.items()) == 0 {

@@ -1,6 +1,7 @@
 package apiimport
 
 import (
+	"cmp"
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ const (
 type reader struct {
 	root    value
 	objects map[*yaml.Node]object
+	fileOf  map[*yaml.Node]string // see resolver
 	work    int
 	notes   []Note
 	err     *Note
@@ -44,6 +46,7 @@ type object struct {
 type value struct {
 	*reader
 	node  *yaml.Node
+	file  string // "": the main one
 	line  int
 	place string
 }
@@ -55,20 +58,23 @@ func newReader(document string) *reader {
 	r.root = value{reader: r, line: 1}
 	document = strings.TrimPrefix(document, "\ufeff")
 
-	isJSON, values := jsonStart.MatchString(document), countMarks(document)
-	if !isJSON {
-		values *= 2 // in YAML, {a, b} has four
-	}
-
 	switch {
-	case len(document) > MaxDocument || values > maxValues:
+	case len(document) > MaxDocument || countValues(document) > maxValues:
 		r.root.fail("the document is too large; remove its schemas and examples, which the import does not need")
-	case isJSON: // the YAML parser refuses some of JSON's escapes
+	case jsonStart.MatchString(document): // the YAML parser refuses some of JSON's escapes
 		r.root.node, r.err = parseJSON(document)
 	default:
 		r.root.node, r.err = parseYAML(document)
 	}
 	return r
+}
+
+// countValues returns an upper bound for the keys and values in a text.
+func countValues(document string) int {
+	if jsonStart.MatchString(document) {
+		return countMarks(document)
+	}
+	return 2 * countMarks(document) // in YAML, {a, b} has four
 }
 
 // countMarks counts the punctuation that can begin a value. The YAML parser has no limit of its own for these.
@@ -163,21 +169,29 @@ func parseJSON(document string) (*yaml.Node, *Note) {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
+// where returns the place for a note, with the file that its line is in.
+func (v value) where() string {
+	if v.file == "" {
+		return v.place
+	}
+	return "in " + shorten(v.file, maxName) + " " + v.place
+}
+
 func (v value) fail(detail string) {
 	if v.err == nil {
-		v.err = &Note{Line: v.line, Place: v.place, Detail: detail}
+		v.err = &Note{Line: v.line, Place: v.where(), Detail: detail}
 	}
 }
 
 func (v value) note(detail string) {
 	switch i := slices.IndexFunc(v.notes, func(n Note) bool { return n.Detail == detail }); {
-	case i >= 0 && v.notes[i].Place == v.place:
+	case i >= 0 && v.notes[i].Place == v.where() && (v.place != "$ref" || v.notes[i].Line == v.line):
 	case i >= 0:
 		v.notes[i].Further++
 	case len(v.notes) == maxNotes: // to drop notes would hide what is lost
 		v.fail(fmt.Sprintf("too much of the document cannot be converted, such as this: %s", detail))
 	default:
-		v.notes = append(v.notes, Note{Line: v.line, Place: v.place, Detail: detail})
+		v.notes = append(v.notes, Note{Line: v.line, Place: v.where(), Detail: detail})
 	}
 }
 
@@ -195,6 +209,7 @@ func (v value) child(node *yaml.Node, step string) value {
 	if node == nil {
 		return v
 	}
+	v.file = cmp.Or(v.fileOf[node], v.file)
 	if v.line = node.Line; node.Alias != nil {
 		node = node.Alias
 	}
@@ -307,7 +322,10 @@ func (v value) members() iter.Seq2[string, value] {
 	return func(yield func(string, value) bool) {
 		for _, key := range v.object(0).keys {
 			member := v.get(key.Value)
-			if member.line = key.Line; v.err != nil || !yield(key.Value, member) {
+			if member.file == v.file {
+				member.line = key.Line
+			}
+			if v.err != nil || !yield(key.Value, member) {
 				return
 			}
 		}
@@ -316,26 +334,25 @@ func (v value) members() iter.Seq2[string, value] {
 
 var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
 
-// resolve follows $ref within the document (RFC 6901). Members beside a $ref replace those of its target. If a
-// reference leaves the document, isWhole is false and the result has only the members that were found.
-func (v value) resolve() (resolved value, isWhole bool) {
+// resolve follows $ref within the document (RFC 6901). Members beside a $ref replace those of its target.
+func (v value) resolve() (resolved value) {
 	if !v.has("$ref") {
-		return v, true
+		return v
 	}
 
 	resolved = v
 	resolved.node = &yaml.Node{Kind: yaml.MappingNode}
 	for range maxHops {
-		resolved.node.Content = append(resolved.node.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!merge"}, v.node)
+		resolved.node.Content = append(resolved.node.Content, newMergeKey(), v.node)
 		if !v.has("$ref") {
-			return resolved, true
+			return resolved
 		}
 
 		ref := v.get("$ref")
 		pointer, isLocal := strings.CutPrefix(ref.text(), "#/")
 		if !isLocal {
-			ref.note("other files are not read, so what depends on this reference is closed; bundle the document into one file")
-			return resolved, false
+			ref.fail("the document has no object at this reference")
+			return resolved
 		}
 
 		pointer, _ = url.PathUnescape(pointer) // "" is found nowhere
@@ -353,5 +370,5 @@ func (v value) resolve() (resolved value, isWhole bool) {
 	}
 
 	resolved.fail("the references form a loop or too long a chain")
-	return resolved, false
+	return resolved
 }

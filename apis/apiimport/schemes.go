@@ -56,7 +56,7 @@ func (c *converter) convertScheme(at value, name string, wouldVoidScopes bool) r
 	if !c.schemes.has(name) {
 		at.fail("the document does not define this security scheme; define it; or say with the option schemes which scope stands in for it")
 	}
-	scheme, _ := c.schemes.get(name).resolve()
+	scheme := c.schemes.get(name).resolve()
 	return c.convertKind(at, name, scheme, wouldVoidScopes).and(at, c.convertSchemeExtensions(scheme))
 }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"fmt"
-	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -32,16 +31,21 @@ type TokenServer struct {
 
 // PrepareDownload returns Documentation.Document as developers get it, in JSON and compressed with gzip. Its only server is the API's
 // address, or else its context, and its security schemes lead to the API's token server. It lacks the operations that gateways refuse to
-// everybody, with what only they use. It fails only if stored is damaged.
+// everybody, with what only they use, and has all others. It fails only if stored is damaged, or expands beyond maxResolved.
 func PrepareDownload(stored []byte, api Served) ([]byte, error) {
-	root, err := unpack(stored)
-	if err != nil {
-		return nil, fmt.Errorf("read the document: %w", err)
-	}
-	filter, err := newPathFilter(root, api.Operations)
+	text, err := Unpack(stored)
 	if err != nil {
 		return nil, err
 	}
+	filter, err := newPathFilter(api.Operations)
+	if err != nil {
+		return nil, err
+	}
+	root, err := filter.detach(text)
+	if err != nil {
+		return nil, fmt.Errorf("resolve the document's references: %w", err)
+	}
+	filter.isSwagger = root.get("openapi") == nil
 
 	download := slices.Clone(root)
 	for i, m := range download {
@@ -50,8 +54,9 @@ func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 		}
 	}
 	download = dropLeftovers(root, download)
-	download = filter.redirectSchemes(download, api.TokenServer)
-	download = append(download, describeServer(root.get("openapi") != nil, cmp.Or(api.Address, api.Context, "/"))...)
+	download = filter.addUndescribed(download, api.Operations)
+	download = redirectSchemes(download, api.TokenServer)
+	download = append(download, describeServer(!filter.isSwagger, cmp.Or(api.Address, api.Context, "/"))...)
 
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
@@ -62,18 +67,6 @@ func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 		return nil, fmt.Errorf("write the document: %w", err)
 	}
 	return packed.Bytes(), nil
-}
-
-func unpack(stored []byte) (jsonObject, error) {
-	packed, err := gzip.NewReader(bytes.NewReader(stored))
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(packed)
-	if err != nil {
-		return nil, err
-	}
-	return splitObject(text), nil
 }
 
 // describeServer returns the members of a document's root that name its server.
@@ -95,7 +88,7 @@ func describeServer(isVersion3 bool, address string) jsonObject {
 
 // redirectSchemes replaces the URLs in a document's security schemes. A client that is generated from it sends its secret there, so the
 // API's developer must not choose them.
-func (f *pathFilter) redirectSchemes(document jsonObject, to TokenServer) jsonObject {
+func redirectSchemes(document jsonObject, to TokenServer) jsonObject {
 	urls := map[string]string{
 		"tokenUrl": to.TokenURL, "refreshUrl": to.TokenURL, "authorizationUrl": to.AuthorizationURL, "openIdConnectUrl": to.DiscoveryURL,
 		"oauth2MetadataUrl": to.DiscoveryURL, "deviceAuthorizationUrl": "",
@@ -116,7 +109,7 @@ func (f *pathFilter) redirectSchemes(document jsonObject, to TokenServer) jsonOb
 	}
 	redirectAll := func(schemes jsonObject) jsonObject {
 		for i, scheme := range schemes {
-			schemes[i].value = redirect(f.resolveItem(scheme.value)).edit("flows", redirectFlows).join()
+			schemes[i].value = redirect(splitObject(scheme.value)).edit("flows", redirectFlows).join()
 		}
 		return schemes
 	}
@@ -128,11 +121,13 @@ func (f *pathFilter) redirectSchemes(document jsonObject, to TokenServer) jsonOb
 
 // pathFilter removes from a document what gateways do not serve.
 type pathFilter struct {
-	rules   *match.API
-	objects map[string]jsonObject // those that references have led through, by their pointer
+	rules           *match.API
+	converted       map[string]string // see convertPath
+	isSwagger       bool
+	lacksParameters bool // a reference to one has led nowhere
 }
 
-func newPathFilter(root jsonObject, operations []match.Operation) (*pathFilter, error) {
+func newPathFilter(operations []match.Operation) (*pathFilter, error) {
 	api := match.API{Name: "document"}
 	for _, o := range operations {
 		api.Operations = append(api.Operations, match.Operation{Method: o.Method, Path: o.Path, Closed: o.Closed})
@@ -141,13 +136,28 @@ func newPathFilter(root jsonObject, operations []match.Operation) (*pathFilter, 
 	if err != nil {
 		return nil, fmt.Errorf("read the API's operations: %w", err)
 	}
-	return &pathFilter{rules: table.API("", api.Name), objects: map[string]jsonObject{"#": root}}, nil
+	return &pathFilter{rules: table.API("", api.Name), converted: map[string]string{}}, nil
+}
+
+// convertPath returns a path of the document as a rule has it.
+func (f *pathFilter) convertPath(path string) string {
+	if _, isKnown := f.converted[path]; !isKnown {
+		side := newSideReader(&yaml.Node{})
+		f.converted[path] = (&converter{reader: side}).convertPath(side.root, path).path
+	}
+	return f.converted[path]
+}
+
+// refuses reports whether gateways refuse an operation of the document to everybody.
+func (f *pathFilter) refuses(method, path string) bool {
+	_, verdict := f.rules.CheckScopes("", match.Request{Method: strings.ToUpper(method), URL: match.SamplePath(f.convertPath(path))})
+	return verdict != match.Allowed
 }
 
 func (f *pathFilter) keepServedPaths(paths jsontext.Value) jsontext.Value {
 	var kept jsonObject
 	for _, path := range splitObject(paths) {
-		if item := f.keepServedOperations(path.name, f.resolveItem(path.value)); item != nil {
+		if item := f.keepServedOperations(path.name, splitObject(path.value)); item != nil {
 			kept = append(kept, jsonMember{path.name, item.join()})
 		}
 	}
@@ -156,12 +166,7 @@ func (f *pathFilter) keepServedPaths(paths jsontext.Value) jsontext.Value {
 
 // keepServedOperations returns nil if a path item has no operation left.
 func (f *pathFilter) keepServedOperations(path string, item jsonObject) jsonObject {
-	side := newSideReader(&yaml.Node{})
-	sample := match.SamplePath((&converter{reader: side}).convertPath(side.root, path).path)
-	refused := func(operation jsonMember) bool {
-		_, verdict := f.rules.CheckScopes("", match.Request{Method: strings.ToUpper(operation.name), URL: sample})
-		return verdict != match.Allowed
-	}
+	refused := func(operation jsonMember) bool { return f.refuses(operation.name, path) }
 
 	var kept jsonObject
 	served := 0
@@ -181,40 +186,10 @@ func (f *pathFilter) keepServedOperations(path string, item jsonObject) jsonObje
 	if served == 0 {
 		return nil
 	}
+	if f.lacksParameters {
+		return f.declareParameters(path, kept)
+	}
 	return kept
-}
-
-// resolveItem returns the members of a path item or a security scheme, together with those that it has by reference.
-func (f *pathFilter) resolveItem(text jsontext.Value) jsonObject {
-	var item jsonObject
-	next := splitObject(text)
-	for range maxHops {
-		for _, m := range next {
-			if m.name != "$ref" && item.get(m.name) == nil {
-				item = append(item, m)
-			}
-		}
-
-		var ref string
-		if json.Unmarshal(next.get("$ref"), &ref) != nil {
-			break
-		}
-		pointer, _ := url.PathUnescape(ref) // "" is found nowhere
-		next = f.findObject(pointer)
-	}
-	return item
-}
-
-func (f *pathFilter) findObject(pointer string) jsonObject {
-	found, isKnown := f.objects[pointer]
-	last := strings.LastIndexByte(pointer, '/')
-	if isKnown || last < 0 || strings.Count(pointer, "/") > maxHops {
-		return found
-	}
-
-	found = splitObject(f.findObject(pointer[:last]).get(pointerEscapes.Replace(pointer[last+1:])))
-	f.objects[pointer] = found
-	return found
 }
 
 // jsonObject holds the members of an object in their order, which readers of a document rely on.
@@ -260,6 +235,16 @@ func (o jsonObject) get(name string) jsontext.Value {
 		}
 	}
 	return nil
+}
+
+// set replaces or adds a member.
+func (o jsonObject) set(name string, value jsontext.Value) jsonObject {
+	i := slices.IndexFunc(o, func(m jsonMember) bool { return m.name == name })
+	if i < 0 {
+		return append(o, jsonMember{name, value})
+	}
+	o[i].value = value
+	return o
 }
 
 // edit changes the object that a member holds, if there is such a member, and returns o.

@@ -583,12 +583,14 @@ components:
         after: {type: string}
     APIImportReport:
       type: object
-      required: [name, result, dry_run, operations, changes, notes]
+      required: [name, result, dry_run, operations, closed, public, changes, notes]
       properties:
         name: {type: string}
         result: {type: string, enum: [created, updated, unchanged]}
         dry_run: {type: boolean}
         operations: {type: integer, description: How many the API has afterwards}
+        closed: {type: integer, description: How many of them admit nobody}
+        public: {type: integer, description: How many of them need no token}
         unconfirmed: {type: boolean, description: 'The API or its draft waits for an administrator afterwards'}
         changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}}
         access_changes: {$ref: 'apply.yaml#/components/schemas/AccessChanges'}

@@ -60,10 +60,24 @@ type apiImportReport struct {
 	DryRun      bool               `json:"dry_run"`
 	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the API, or its draft, waits for an administrator afterwards
 	Operations  int                `json:"operations"`
+	Closed      int                `json:"closed"`
+	Public      int                `json:"public"`
 	Changes     []apiimport.Change `json:"changes"`
 	Notes       []apiimport.Note   `json:"notes"`
 
 	AccessChanges *accesschange.Report `json:"access_changes,omitempty"`
+}
+
+func (r *apiImportReport) countOperations(all []apiOperation) {
+	r.Operations = len(all)
+	for _, o := range all {
+		switch {
+		case o.Closed:
+			r.Closed++
+		case o.Public:
+			r.Public++
+		}
+	}
 }
 
 // apiImport is one attempt to import a document.
@@ -321,7 +335,7 @@ func (x *apiImport) planAPI() error {
 	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper, HasCredential: body.hasCredential}
 	x.report.Result = "created"
 	x.report.DryRun = x.in.DryRun
-	x.report.Operations = len(body.Operations)
+	x.report.countOperations(body.Operations)
 	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
 	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)
 

@@ -294,8 +294,11 @@ type APIImportReport struct {
 	// AccessChanges The applications and clients that lose or gain an API. Users are not listed
 	AccessChanges AccessChanges `json:"access_changes,omitzero"`
 	Changes       []APIChange   `json:"changes"`
-	DryRun        bool          `json:"dry_run"`
-	Name          string        `json:"name"`
+
+	// Closed How many of them admit nobody
+	Closed int    `json:"closed"`
+	DryRun bool   `json:"dry_run"`
+	Name   string `json:"name"`
 
 	// Notes What was not converted exactly
 	Notes []struct {
@@ -308,8 +311,11 @@ type APIImportReport struct {
 	} `json:"notes"`
 
 	// Operations How many the API has afterwards
-	Operations int    `json:"operations"`
-	Result     string `json:"result"`
+	Operations int `json:"operations"`
+
+	// Public How many of them need no token
+	Public int    `json:"public"`
+	Result string `json:"result"`
 
 	// Unconfirmed The API or its draft waits for an administrator afterwards
 	Unconfirmed *bool `json:"unconfirmed,omitzero"`

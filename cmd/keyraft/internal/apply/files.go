@@ -84,6 +84,7 @@ type Folder struct {
 	variables Variables
 	problems  Problems
 
+	flawedFiles  []flawedFile      // until it is known which of them are parts of OpenAPI documents
 	openAPIFiles []string          // found among the files
 	folders      map[string]string // the path by which each was read, by its path without links
 }
@@ -118,11 +119,13 @@ func Load(paths []string, stdin io.Reader, tenant string, variables Variables) (
 		}
 		first[d.identify()] = d
 	}
-	if len(f.problems) == 0 && len(f.documents)+len(f.kept)+len(f.users) == 0 && f.owner == "" {
+	if len(f.problems) == 0 && f.countObjects() == 0 && f.owner == "" {
 		f.problems.add(strings.Join(paths, ", "), "no document was found; files must end in .yaml or .yml")
 	}
 	return f, f.problems.orNil()
 }
+
+func (f *Folder) countObjects() int { return len(f.documents) + len(f.kept) + len(f.users) }
 
 func isYAML(name string) bool {
 	extension := strings.ToLower(filepath.Ext(name))
@@ -158,7 +161,12 @@ func (f *Folder) readPath(path string, depth int) {
 			return
 		}
 		defer func() { _ = file.Close() }() // only read
+
+		problems, objects := len(f.problems), f.countObjects()
 		f.readStream(path, file)
+		if len(f.problems) > problems && f.countObjects() == objects {
+			f.flawedFiles = append(f.flawedFiles, flawedFile{path, problems, len(f.problems)})
+		}
 	}
 }
 

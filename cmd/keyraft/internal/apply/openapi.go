@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -40,36 +39,55 @@ func isOpenAPI(n *yaml.Node) bool {
 	return !slices.Contains(keys, "kind") && (slices.Contains(keys, "openapi") || slices.Contains(keys, "swagger"))
 }
 
-// readOpenAPIDocuments reads the documents that APIs name, and reports those among the files that none names.
+// flawedFile is a file that describes no object, with the range of its problems.
+type flawedFile struct {
+	path     string
+	from, to int
+}
+
+// readOpenAPIDocuments reads the documents that APIs name, and reports those among the files that none names. The files that they refer
+// to are none of ours, so their problems are forgotten.
 func (f *Folder) readOpenAPIDocuments() {
-	var named []os.FileInfo
+	named := map[string]bool{}
 	for _, d := range f.documents {
 		if d.kind.name != kindAPI || d.spec[openAPIMember] == nil {
 			continue
 		}
-		file, err := d.readOpenAPI()
+		files, err := d.readOpenAPI()
 		if err != nil {
 			f.problems.add(d.locate(openAPIMember), "%s: %v", openAPIMember, err)
 		}
-		if info, err := os.Stat(file); err == nil {
-			named = append(named, info)
+		for _, file := range files {
+			if resolved, err := resolvePath(file); err == nil {
+				named[resolved] = true
+			}
 		}
 	}
+	isNamed := func(file string) bool {
+		resolved, _ := resolvePath(file) // "" for standard input
+		return named[resolved]
+	}
+
+	for _, file := range f.flawedFiles {
+		if isNamed(file.path) {
+			clear(f.problems[file.from:file.to])
+		}
+	}
+	f.problems = slices.DeleteFunc(f.problems, func(problem string) bool { return problem == "" })
 	if len(f.problems) > 0 { // the API that names one may be among them
 		return
 	}
 
 	for _, file := range f.openAPIFiles {
-		info, _ := os.Stat(file) // nil for standard input
-		if !slices.ContainsFunc(named, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
+		if !isNamed(file) {
 			f.problems.add(file, "this is an OpenAPI document; run 'keyraft api import %s', or apply a file beside it that has "+
 				"'kind: API', a name and 'spec: {openapi: %s}'", wording.ShellWord(file), filepath.Base(file))
 		}
 	}
 }
 
-// readOpenAPI replaces the member that names the document with the form that the server shows. It returns the document's path, if any.
-func (d *document) readOpenAPI() (file string, err error) {
+// readOpenAPI replaces the member that names the document with the form that the server shows. It returns the paths of its files.
+func (d *document) readOpenAPI() (files []string, err error) {
 	given, ok := d.spec[openAPIMember].(object)
 	if !ok {
 		given = object{"file": d.spec[openAPIMember]}
@@ -82,28 +100,27 @@ func (d *document) readOpenAPI() (file string, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(encoded))
 	decoder.DisallowUnknownFields()
 	if decoder.Decode(&source) != nil || (source.File == "") == (source.Text == "") {
-		return "", errors.New("write the path of the document, or {file: PATH, schemes: {SCHEME: SCOPE}}")
+		return nil, errors.New("write the path of the document, or {file: PATH, schemes: {SCHEME: SCOPE}}")
 	}
 
 	d.openAPI = source.Text
 	if source.File != "" {
-		if file = filepath.FromSlash(source.File); !filepath.IsAbs(file) {
+		file := filepath.FromSlash(source.File)
+		if !filepath.IsAbs(file) {
 			file = filepath.Join(filepath.Dir(d.file), file)
 		}
-		text, err := usage.ReadFile(file, apiimport.MaxDocument)
-		if err != nil {
-			return file, err
+		if d.openAPI, files, err = readOpenAPIFiles(file); err != nil {
+			return files, err
 		}
-		d.openAPI = string(text)
 	}
 
 	converted, err := apiimport.Convert(d.openAPI, func(apiimport.Heading) map[string]string { return source.Schemes })
 	if err != nil {
-		return file, fmt.Errorf("in the document, %w", err)
+		return files, fmt.Errorf("in the document, %w", err)
 	}
 	digest, err := converted.Digest()
 	if err != nil {
-		return file, err
+		return files, err
 	}
 
 	shown := object{"digest": digest}
@@ -114,7 +131,26 @@ func (d *document) readOpenAPI() (file string, err error) {
 	if _, hasOwn := d.spec["operations"]; !hasOwn {
 		d.takeDefinition(converted)
 	}
-	return file, nil
+	return files, nil
+}
+
+// readOpenAPIFiles returns a document with the files that it refers to, and the paths of them all, even if it fails.
+func readOpenAPIFiles(file string) (whole string, files []string, err error) {
+	files = []string{file}
+	text, err := usage.ReadFile(file, apiimport.MaxDocument)
+	if err != nil {
+		return "", files, err
+	}
+
+	folder, name := filepath.Dir(file), filepath.Base(file)
+	read := apiimport.ReadBelow(folder)
+	for _, other := range apiimport.ListFiles(name, string(text), read) {
+		files = append(files, filepath.Join(folder, filepath.FromSlash(other)))
+	}
+	if whole, err = apiimport.AttachFiles(name, string(text), read); err != nil {
+		return "", files, fmt.Errorf("in the document, %w", err)
+	}
+	return whole, files, nil
 }
 
 // takeDefinition gives an API the operations of its document, and the settings that its file leaves out.

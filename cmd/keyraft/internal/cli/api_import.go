@@ -24,9 +24,10 @@ func newAPIImportCommand(c console, dial dialer) *cobra.Command {
 		Use:   "import FILE",
 		Short: "Create or update an API from an OpenAPI document or apictl's api.yaml",
 		Long: `Create or update an API from an OpenAPI 2 or 3 document in JSON or YAML, or from the
-api.yaml of an apictl project. Missing scopes are created with it, and belong to it. The
-command prints each difference and what it could not convert. Whatever you have changed by
-hand stays. An administrator's import stops at an API that belongs to a developer.`,
+api.yaml of an apictl project. A document may refer to files below its folder.
+Missing scopes are created with the API, and belong to it. The command prints each
+difference and what it could not convert. Whatever you have changed by hand stays. An
+administrator's import stops at an API that belongs to a developer.`,
 		Example: "  keyraft api import openapi.yaml --dry-run\n  keyraft api import openapi.yaml --name orders --scheme api_key=orders:read",
 		Args:    requireArgs("FILE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -108,7 +109,7 @@ func (a *api) importAPI(ctx context.Context, members map[string]any) (json.RawMe
 	return answer, err
 }
 
-// readAPIDocument reads a file, or the api.yaml in a project's folder.
+// readAPIDocument reads a file, or the api.yaml in a project's folder, with the files that it refers to.
 func readAPIDocument(path string) (string, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "api.yaml")
@@ -118,13 +119,15 @@ func readAPIDocument(path string) (string, error) {
 		return "", err
 	}
 
-	return apiimport.AttachDefinition(string(text), func(name string) ([]byte, error) {
-		beside := filepath.Join(filepath.Dir(path), name)
-		if _, err := os.Stat(beside); err != nil {
-			return nil, err
-		}
-		return usage.ReadFile(beside, apiimport.MaxDocument)
-	})
+	read := apiimport.ReadBelow(filepath.Dir(path))
+	document, err := apiimport.AttachFiles(filepath.Base(path), string(text), read)
+	if err == nil {
+		document, err = apiimport.AttachDefinition(document, read)
+	}
+	if err != nil {
+		return "", usage.Errorf("%s: %v", path, err)
+	}
+	return document, nil
 }
 
 func printAPIImport(cmd *cobra.Command, out printer, answer json.RawMessage) error {
@@ -155,7 +158,8 @@ func printAPIImport(cmd *cobra.Command, out printer, answer json.RawMessage) err
 	if report.DryRun {
 		report.Result = "would be " + report.Result
 	}
-	lines = append(lines, fmt.Sprintf("API %s %s; operations: %d\n", oneLine(report.Name), report.Result, report.Operations))
+	lines = append(lines, fmt.Sprintf("API %s %s; operations: %d, closed: %d, public: %d\n",
+		oneLine(report.Name), report.Result, report.Operations, report.Closed, report.Public))
 	return out.write(strings.Join(lines, "\n"))
 }
 

@@ -4,9 +4,7 @@ import (
 	"archive/zip"
 	"context"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -83,7 +81,7 @@ func readProjects(folder string) (all []*project, err error) {
 		case err != nil:
 			return err
 		case entry.Name() == projectFile:
-			text, err = readProject(os.DirFS(filepath.Dir(name)), ".")
+			text, err = readProject(apiimport.ReadBelow(filepath.Dir(name)))
 		case filepath.Ext(name) == ".zip" && !entry.IsDir():
 			text, err = readArchive(name)
 		default:
@@ -115,26 +113,20 @@ func readArchive(name string) (string, error) {
 	if err != nil || len(found) != 1 {
 		return "", fmt.Errorf("it does not hold one folder with an %s", projectFile)
 	}
-	return readProject(archive, path.Dir(found[0]))
+	folder, err := fs.Sub(archive, path.Dir(found[0]))
+	if err != nil {
+		return "", err
+	}
+	return readProject(apiimport.ReadFrom(folder))
 }
 
 // readProject returns the document that describes the project in a folder.
-func readProject(files fs.FS, folder string) (string, error) {
-	read := func(name string) ([]byte, error) { return readProjectFile(files, path.Join(folder, name)) }
+func readProject(read apiimport.ReadFunc) (string, error) {
 	text, err := read(projectFile)
 	if err != nil {
 		return "", err
 	}
 	return apiimport.AttachDefinition(string(text), read)
-}
-
-func readProjectFile(files fs.FS, name string) ([]byte, error) {
-	f, err := files.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()                              // only read
-	return io.ReadAll(io.LimitReader(f, apiimport.MaxDocument+1)) // the conversion refuses a longer one
 }
 
 func newProject(file, document string) *project {
