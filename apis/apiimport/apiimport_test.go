@@ -94,7 +94,8 @@ func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
 	}
 
 	elsewhere := strings.Replace(head, "'#/", "'other.yaml#/", 1)
-	assert.Equal(t, "GET /a: closed to all", mustConvert(t, elsewhere+"paths: {/a: {get: {security: [near: []]}}}").summarize())
+	_, err := convert(elsewhere + "paths: {/a: {get: {security: [near: []]}}}")
+	assert.ErrorContains(t, err, `the file "other.yaml" cannot be read`)
 }
 
 func TestAKeyInAuthorizationVoidsNoScope(t *testing.T) {
