@@ -22,7 +22,8 @@ const maxRecursion = 10 * maxDepth
 // the original, which does not change, and each node is rewritten once for each role.
 type resolver struct {
 	*finder
-	isSwagger bool
+	isSwagger      bool
+	mergesSiblings bool // of $ref, where OpenAPI allows none
 
 	// stays reports whether a reference to these steps in the main file can remain.
 	stays func(steps []string, at role) bool
@@ -265,6 +266,9 @@ func (r *resolver) rewriteReference(node *yaml.Node, ref string, in *file, at ro
 	if err := r.follow(t).err; err != nil {
 		return r.broken(node, in, at, err)
 	}
+	if r.mergesSiblings && at.kind != ofSchema && r.sectionOf(at.kind) != nil && hasForbiddenSibling(node) {
+		return r.inline(node, r.follow(t), at)
+	}
 	if !r.canStay(t, at) && (at.isMany || r.sectionOf(at.kind) == nil || r.isHome[node]) {
 		return r.inline(node, t, at)
 	}
@@ -381,6 +385,15 @@ func withContent(node *yaml.Node, content []*yaml.Node) *yaml.Node {
 		return node
 	}
 	return &yaml.Node{Kind: node.Kind, Line: node.Line, Content: content}
+}
+
+func hasForbiddenSibling(node *yaml.Node) bool {
+	for pair := range slices.Chunk(node.Content, 2) {
+		if name := pair[0].Value; name != "$ref" && name != "summary" && name != "description" {
+			return true
+		}
+	}
+	return false
 }
 
 func withoutRef(node *yaml.Node) (content []*yaml.Node) {

@@ -107,7 +107,8 @@ func TestAReferenceThatCannotBeReadFailsTheImport(t *testing.T) {
 	folder := filepath.Join(outer, "api")
 	require.NoError(t, os.Mkdir(folder, 0o700))
 	for name, text := range map[string]string{
-		"outside.yaml": "{}", "api/.env": "{}", "api/latin.yaml": "a: \xfc", "api/up.yaml": "\n$ref: ../outside.yaml", "api/loop.yaml": "$ref: loop.yaml",
+		"outside.yaml": "{}", "api/.env": "{}", "api/latin.yaml": "a: \xfc",
+		"api/up.yaml": "\n$ref: ../outside.yaml", "api/loop.yaml": "$ref: loop.yaml",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(outer, name), []byte(text), 0o600))
 	}
@@ -176,7 +177,7 @@ paths:
         201: {description: gone-4, content: {application/json: {schema: {$ref: '#/components/schemas/Cat'}}}}
   /rows:
     get:
-      parameters: [$ref: '#/paths/~1admin/get/parameters/0', $ref: '#/x-shared/page']
+      parameters: [$ref: '#/paths/~1admin/get/parameters/0', {$ref: '#/x-shared/page', required: true}]
       responses:
         200:
           description: Rows
@@ -195,7 +196,7 @@ components:
 	rows := served.Paths.Value("/rows").Get
 	answer := rows.Responses.Value("200").Value
 	assert.InDelta(t, 7, *rows.Parameters.GetByInAndName("query", "limit").Schema.Value.Max, 0)
-	assert.NotNil(t, rows.Parameters.GetByInAndName("query", "page"))
+	assert.True(t, rows.Parameters.GetByInAndName("query", "page").Required)
 	assert.Equal(t, "Tree", answer.Content["application/json"].Schema.Value.Properties["next"].Value.Title)
 	assert.Len(t, answer.Links, 1)
 	assert.Contains(t, served.Components.Schemas, "Cat")

@@ -22,6 +22,7 @@ func (f *pathFilter) detach(text []byte) (jsonObject, error) {
 
 	files := newFileSet("", "", root, func(string) ([]byte, error) { return nil, errors.ErrUnsupported })
 	r := newResolver(files)
+	r.mergesSiblings = true
 	r.stays = func(steps []string, at role) bool {
 		isComponent := len(steps) > 2 && steps[0] == "components" || len(steps) > 1 && slices.Contains(swaggerSections, steps[0])
 		return !at.isMany && r.sectionOf(at.kind) != nil && (isComponent || f.isInServedOperation(steps))

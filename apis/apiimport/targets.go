@@ -61,9 +61,14 @@ func lastSegment(ref string) string {
 
 // isByName reports whether a reference finds a schema of the main file without a pointer from its root.
 func (f *finder) isByName(from *file, ref string) bool {
+	if from != f.files.main {
+		return false
+	}
+	if strings.HasPrefix(ref, "#") {
+		return f.names[ref] || strings.HasPrefix(ref, "#/$defs/") && f.names["#/$defs"]
+	}
 	name := lastSegment(ref)
-	byID := name != "" && f.names[name] && (!namesDataFile(name) || strings.Contains(ref, ":"))
-	return from == f.files.main && (byID || ref != "" && ref[0] == '#' && f.names[ref] || strings.HasPrefix(ref, "#/$defs/") && f.names["#/$defs"])
+	return name != "" && f.names[name] && (!namesDataFile(name) || strings.Contains(ref, ":"))
 }
 
 // membersOf returns the members of a node, which has none unless it is an object.
@@ -214,7 +219,9 @@ func (r role) enter(name string) (inner role, counts bool) {
 		return role{ofPathItem, true}, true
 	case isExtension:
 		return role{kind: ofData}, slices.Contains(keptExtensions, name)
-	case slices.Contains(dataMembers, name), name == "default", name == "dataValue", r.kind == "links", r.kind == ofSchema && name == "examples":
+	case slices.Contains(dataMembers, name), name == "default", name == "dataValue":
+		return role{kind: ofData}, true
+	case r.kind == "links", r.kind == ofSchema && name == "examples":
 		return role{kind: ofData}, true
 	case name == "schema", name == "itemSchema", slices.Contains(schemaMembers, name):
 		return role{kind: ofSchema}, true
