@@ -49,6 +49,8 @@ type value struct {
 	file  string // "": the main one
 	line  int
 	place string
+
+	isLoose bool // place is only its last step, so the line tells it from others
 }
 
 var jsonStart = lazyregexp.New(`^\s*\{\s*"`)
@@ -185,7 +187,7 @@ func (v value) fail(detail string) {
 
 func (v value) note(detail string) {
 	switch i := slices.IndexFunc(v.notes, func(n Note) bool { return n.Detail == detail }); {
-	case i >= 0 && v.notes[i].Place == v.where() && (v.place != "$ref" || v.notes[i].Line == v.line):
+	case i >= 0 && v.notes[i].Place == v.where() && (!v.isLoose || v.notes[i].Line == v.line):
 	case i >= 0:
 		v.notes[i].Further++
 	case len(v.notes) == maxNotes: // to drop notes would hide what is lost

@@ -65,16 +65,20 @@ func newResolver(files *fileSet) *resolver {
 func (d *reader) resolveReferences(files *fileSet) {
 	r := newResolver(files)
 	r.stays = func(steps []string, _ role) bool { return isPublished(steps) }
-	r.broken = func(node *yaml.Node, in *file, _ role, cause error) *yaml.Node {
-		at := value{reader: d, line: node.Line, place: "$ref"}
+	r.broken = func(node *yaml.Node, in *file, what role, cause error) *yaml.Node {
+		at := value{reader: d, line: node.Line, place: "$ref", isLoose: true}
 		if in != files.main {
 			at.file = in.name
 		}
 
-		isLocal := in == files.main && lastSegment(cmp.Or(r.textAt(node, "$ref"), node.Value)) == ""
-		if isLocal && (errors.Is(cause, errNoTarget) || errors.Is(cause, errLoop)) {
+		isLocal := in == files.main && strings.HasPrefix(r.textAt(node, "$ref"), "#")
+		switch {
+		case in == files.main && what.kind == ofMapping: // some bundlers leave the names of files there
+			at.place = ofMapping
+			at.note("this value of a discriminator leads to no schema that was read, so developers get the document without it")
+		case isLocal && (errors.Is(cause, errNoTarget) || errors.Is(cause, errLoop)):
 			at.note(cause.Error() + ", so developers get the document without it")
-		} else {
+		default:
 			at.fail(cause.Error())
 		}
 		return node

@@ -186,9 +186,10 @@ paths:
 components:
   schemas:
     Limit: {type: integer, maximum: 7}
-    Pet: {type: object, discriminator: {propertyName: kind, mapping: {cat: Cat}}}
+    Pet: {type: object, discriminator: {propertyName: kind, mapping: {cat: Cat, dog: gone-5.yaml}}}
     Cat: {type: object}
 `)
+	assert.Contains(t, fmt.Sprint(got.Notes), "this value of a discriminator leads to no schema")
 	stored := got.Document(room).Document
 	loadDownload(t, stored, got.Operations...)
 
