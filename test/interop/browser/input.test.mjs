@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { merge } from '../../../web/portal/src/parts/merge.ts'
 import { address, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, quit, told } from './browser.mjs'
 import { menu } from './menu.mjs'
@@ -30,6 +31,19 @@ test('an old form reopens no operation that a colleague has closed', async (t) =
   assert.deepEqual((await api('GET', '/apis/orders')).operations.map((o) => [o.path, Boolean(o.closed)]), [['/a', true], ['/c', false]])
 })
 
+test('an edit stays with its row or line, whatever a colleague does to the list', () => {
+  const row = (path, more) => ({ method: 'GET', path, public: false, scopes: '', ...more })
+  const base = [row('/a'), row('/b')]
+  const mine = [row('/a', { public: true }), row('/b')]
+  assert.deepEqual(merge(base, mine, [row('/secret'), row('/b')]), [row('/secret'), ...mine])
+  assert.deepEqual(merge(base, mine, [row('/b'), row('/c'), row('/a', { scopes: 'x' })]), [row('/a', { public: true, scopes: 'x' }), row('/c'), row('/b')])
+  assert.deepEqual(merge(base, mine, [row('/a')]), [mine[0]])
+
+  assert.equal(merge('repo = a', 'repo = a\nenv = prod', 'repo = b\nref = main'), 'repo = b\nref = main\nenv = prod')
+  assert.equal(merge('a.example\nb.example', 'a.example\nb.example\nc.example', 'b.example'), 'b.example\nc.example')
+  assert.equal(merge('{\n"a": 1\n}', '{\n"a": 2\n}', '{\n"a": 3\n}'), '{\n"a": 2\n}')
+})
+
 test('input survives the save of another tab, and leaving it asks first', async (t) => {
   let answer
   const ada = await operator(t, { agrees: (question) => answer(question.message()) })
@@ -46,6 +60,7 @@ test('input survives the save of another tab, and leaving it asks first', async 
   const [question] = await refuse(() => menu(ada.window).getByRole('link', { name: 'Users' }).click())
   assert.equal(question, 'Discard your unsaved changes?')
   await refuse(() => ada.window.evaluate(() => history.go(-3)))
+  await refuse(() => ada.button('New version'))
   await ada.tab('Settings')
   assert.equal(await ada.field('Title').inputValue(), 'Maps')
   await save(ada)

@@ -390,6 +390,7 @@ test('a client gets a chosen secret with an end, and its previous one is ended',
   await window.getByText(/The current secret is valid until .*2130/).waitFor()
   assert.deepEqual([await ask(client.client_secret), await ask(chosen)], [200, 200])
   await window.getByRole('button', { name: 'End the previous secret' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'End the previous secret' }).click()
   await window.getByText('The previous secret still works').waitFor({ state: 'detached' })
   assert.deepEqual([await ask(client.client_secret), await ask(chosen)], [401, 200])
 })

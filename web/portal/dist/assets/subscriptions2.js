@@ -1,1 +1,1 @@
-import{t}from"./decisions.js";import{Cr as e,Xt as n,nt as r}from"./index.js";var i=e(),a=()=>{let e=n();return i.jsx(r,{title:e(`subs.title`),intro:e(`subs.intro`),children:i.jsx(t,{})})};export{a as default};
+import{t}from"./decisions.js";import{Qt as e,Tr as n,it as r}from"./index.js";var i=n(),a=()=>{let n=e();return i.jsx(r,{title:n(`subs.title`),intro:n(`subs.intro`),children:i.jsx(t,{})})};export{a as default};

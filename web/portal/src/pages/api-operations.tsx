@@ -136,8 +136,7 @@ export const OperationFields = <T extends { operations: Row[] }>({ name, form, h
                 <Checkbox {...box(i, 'websocket')} />
                 <TextInput
                   label={t('apis.rate')}
-                  type="number"
-                  min={1}
+                  inputMode="numeric"
                   w={170}
                   value={r.limit}
                   onChange={(e) => operation(i, { limit: e.currentTarget.value })}

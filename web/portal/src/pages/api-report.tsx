@@ -26,6 +26,7 @@ const Caller = ({ of: r }: { of: Row }) => {
   const details = [
     (r.name ?? r.client_id) && t(`report.kind.${r.kind}`),
     r.client_id ?? r.api_key,
+    r.started_by && t('report.started_by', { name: r.started_by }),
     r.key_manager && r.key_manager !== builtIn && managerName(t, r.key_manager),
     r.key_type && t(`apps.type.${r.key_type}`),
   ]

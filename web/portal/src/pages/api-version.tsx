@@ -6,6 +6,7 @@ import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { Dialog } from '../parts/dialog'
 import { useForm } from '../parts/form'
+import { mayDiscard } from '../parts/guards'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
 import { Form, Submit } from '../parts/submit'
@@ -20,7 +21,7 @@ export const NewVersion = ({ of }: { of: API }) => {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
-      <WriteButton variant="light" onClick={() => setOpen(true)}>
+      <WriteButton variant="light" onClick={() => mayDiscard(t) && setOpen(true)}>
         {t('apis.new_version')}
       </WriteButton>
       {isOpen && <NewVersionDialog of={of} onClose={() => setOpen(false)} />}

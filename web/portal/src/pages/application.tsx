@@ -212,7 +212,7 @@ const Ours = ({ a }: { a: Application }) => {
         [t('common.created'), moment(t, a.created_at)],
       ]}
       tabs={[
-        { id: 'api-keys', label: 'api_keys.title', content: <APIKeys id={id} /> },
+        { id: 'api-keys', label: 'api_keys.title', content: <APIKeys id={id} isSuspended={a.suspended} /> },
         { id: 'usage', label: 'calls.title', content: <ApplicationUsage id={id} /> },
         (admin || Boolean(a.shares?.length)) && { id: 'sharing', label: 'apps.sharing', content: <Sharing a={a} /> }, // only an administrator can create the first share
         settingsTab(<ApplicationSettings now={a} />),

@@ -41,8 +41,7 @@ export const HandlingInput = (bound: Bound<Handling>) => {
           />
           <TextInput
             label={t('stores.order')}
-            type="number"
-            min={0}
+            inputMode="numeric"
             w={110}
             value={row.order}
             onChange={(e) => change({ order: e.currentTarget.value })}

@@ -83,7 +83,7 @@ const New = ({ onClose, done }: { onClose: () => void; done: (token: string) => 
   const form = useForm({ uses: '1', ttl: String(day) })
   const v = form.values
   const make = useAct(
-    () => call('post', '/admin/v1/initial-access-tokens', { body: { uses: Number(v.uses), ttl: Number(v.ttl) } }),
+    () => call('post', '/admin/v1/initial-access-tokens', { body: { uses: wholeOf('uses', v.uses, true), ttl: Number(v.ttl) } }),
     lists,
     (x) => {
       onClose()
@@ -96,8 +96,7 @@ const New = ({ onClose, done }: { onClose: () => void; done: (token: string) => 
         <TextInput
           label={t('registration.uses')}
           description={t('registration.uses_help')}
-          type="number"
-          min={0}
+          inputMode="numeric"
           required
           data-autofocus
           {...form.text('uses')}

@@ -85,7 +85,7 @@ export const TokenForm = ({ help }: { help?: string }) => {
     await send('/portal/session/token', {
       method: 'POST',
       headers: { 'Content-Type': 'application/json' },
-      body: JSON.stringify(form.values),
+      body: JSON.stringify({ token: form.values.token.trim().replace(/^Bearer\s+/i, '') }),
     })
     location.reload() // the page's Content Security Policy depends on the user
   }, [])

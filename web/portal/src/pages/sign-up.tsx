@@ -103,8 +103,7 @@ const Settings = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => voi
       <TextInput
         label={t('sign_up.limit')}
         description={t('sign_up.limit_help')}
-        type="number"
-        min={1}
+        inputMode="numeric"
         placeholder="50"
         {...form.text('sign_up_limit')}
       />

@@ -1,5 +1,6 @@
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
+import type { components } from '../api/schema'
 import { Danger } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { Rows } from '../parts/listing'
@@ -20,13 +21,42 @@ const browserOf = (agent: string) => {
     : agent
 }
 
-/** SignIns lists a user's sessions, second factors and consents. */
+const Credentials = ({ of: id, title, rows }: { of: string; title: string; rows: components['schemas']['Credential'][] }) => {
+  const t = useText()
+  if (rows.length === 0) return null
+  return (
+    <Section title={title}>
+      <Rows
+        rows={rows}
+        rowKey={(c) => c.id}
+        columns={[
+          { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}`) },
+          { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
+          {
+            cell: (c) => (
+              <Danger
+                subtle
+                label={t('common.delete')}
+                title={t(`users.factor.${c.kind}`)}
+                text={c.kind === 'external' ? t('users.unlink_help', { name: c.name ?? '' }) : (c.name ?? '')}
+                act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
+                changes={['users']}
+              />
+            ),
+          },
+        ]}
+      />
+    </Section>
+  )
+}
+
+/** SignIns lists a user's sessions, second factors, linked accounts and consents. */
 export const SignIns = ({ id, username }: { id: string; username: string }) => {
   const t = useText()
   const path = { id }
   const sessions = useGet(['users', id, 'sessions'], '/admin/v1/users/{id}/sessions', { path })
   const consents = useGet(['users', id, 'consents'], '/admin/v1/users/{id}/consents', { path })
-  const factors = useGet(['users', id, 'credentials'], '/admin/v1/users/{id}/credentials', { path })
+  const credentials = useGet(['users', id, 'credentials'], '/admin/v1/users/{id}/credentials', { path }).data?.items ?? []
   return (
     <>
       <Section
@@ -69,30 +99,8 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
           />
         )}
       </Section>
-      {Boolean(factors.data?.items.length) && (
-        <Section title={t('users.credentials')}>
-          <Rows
-            rows={factors.data!.items}
-            rowKey={(c) => c.id}
-            columns={[
-              { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}`) },
-              { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
-              {
-                cell: (c) => (
-                  <Danger
-                    subtle
-                    label={t('common.delete')}
-                    title={t(`users.factor.${c.kind}`)}
-                    text={c.name ?? ''}
-                    act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
-                    changes={['users']}
-                  />
-                ),
-              },
-            ]}
-          />
-        </Section>
-      )}
+      <Credentials of={id} title={t('users.credentials')} rows={credentials.filter((c) => c.kind !== 'external')} />
+      <Credentials of={id} title={t('users.linked')} rows={credentials.filter((c) => c.kind === 'external')} />
       {Boolean(consents.data?.items.length) && (
         <Section title={t('users.consents')}>
           <Rows

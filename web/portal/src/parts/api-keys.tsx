@@ -51,7 +51,7 @@ const TitledAPI = ({ name }: { name: string }) => {
 }
 
 /** APIKeys lists an application's API keys, and creates, regenerates and revokes them. */
-export const APIKeys = ({ id }: { id: string }) => {
+export const APIKeys = ({ id, isSuspended }: { id: string; isSuspended?: boolean }) => {
   const t = useText()
   const [creating, setCreating] = useState(false)
   const [made, setMade] = useState<NewKey>()
@@ -70,7 +70,7 @@ export const APIKeys = ({ id }: { id: string }) => {
         title={t('api_keys.title')}
         intro={t('api_keys.intro')}
         actions={
-          <WriteButton size="xs" variant="light" onClick={() => setCreating(true)}>
+          <WriteButton size="xs" variant="light" disabled={isSuspended} onClick={() => setCreating(true)}>
             {t('api_keys.new')}
           </WriteButton>
         }

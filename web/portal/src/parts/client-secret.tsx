@@ -4,8 +4,7 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { duration, moment, useText } from '../text/text'
 import { useAct } from './act'
-import { Dialog, Once } from './dialog'
-import { Failure } from './failure'
+import { Danger, Dialog, Once } from './dialog'
 import { useEdit, useForm } from './form'
 import { EndLeakedSecret } from './leaked-secret'
 import { WriteButton } from './offer'
@@ -31,11 +30,8 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
   const t = useText()
   const [dialog, setDialog] = useState<'rotate' | 'expiry'>()
   const [generated, setGenerated] = useState<string>()
-  const revoke = useAct(
-    () =>
-      call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, match: `"${c.generation}"`, body: { previous_secret_keep: 0 } }),
-    lists,
-  )
+  const endPrevious = () =>
+    call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, match: `"${c.generation}"`, body: { previous_secret_keep: 0 } })
   const [receipt, setReceipt] = useState<components['schemas']['Revocation']>()
   const endLeaked = async () =>
     setReceipt(await call('post', '/admin/v1/clients/{id}/end-leaked-secret', { path: { id: c.client_id }, query: { wait: 'gateways' } }))
@@ -62,14 +58,17 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
               {t('secret.set_expiry')}
             </WriteButton>
             {c.previous_secret_valid && (
-              <WriteButton variant="default" {...revoke.button()}>
-                {t('secret.end_previous')}
-              </WriteButton>
+              <Danger
+                label={t('secret.end_previous')}
+                title={c.client_id}
+                text={t('secret.end_previous_help')}
+                act={endPrevious}
+                changes={lists}
+              />
             )}
             <EndLeakedSecret title={c.client_id} act={endLeaked} changes={lists} />
           </Group>
         )}
-        <Failure error={revoke.error} />
         {receipt && <Receipt of={receipt} waiting={false} />}
       </Stack>
       <Dialog title={t('clients.rotate')} opened={dialog === 'rotate'} onClose={close}>

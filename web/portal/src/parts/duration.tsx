@@ -5,7 +5,7 @@ import { duration, unitOf, units, useText, type Unit } from '../text/text'
 /** toSeconds converts what was typed. The server judges anything but a plain number: it knows 8h, and -1 for "never". */
 const toSeconds = (amount: string, unit: Unit) => {
   const text = amount.trim()
-  return /^\d*\.?\d+$/.test(text) ? String(Number((Number(text) * units[unit]).toFixed(6))) : text
+  return /^(\d+\.?\d*|\.\d+)$/.test(text) ? String(Number((Number(text) * units[unit]).toFixed(6))) : text
 }
 
 const fromSeconds = (seconds: string, fallback: Unit) => {

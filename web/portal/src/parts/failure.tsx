@@ -4,7 +4,7 @@ import { ErrorBoundary } from 'react-error-boundary'
 import { isUnknown, Problem } from '../api/client'
 import { useText } from '../text/text'
 import { withLabels } from './labels'
-import { OldLogin } from './new-login'
+import { OldLogin, UntilNewLogin } from './new-login'
 import { Unparsed } from './parse'
 
 /** useExplain returns a function that converts an error to a message for the user. */
@@ -24,9 +24,16 @@ export const Failure = ({ error }: { error: unknown }) => {
   const explain = useExplain()
   const t = useText()
   if (!error) return null
+
+  const isOld = error instanceof Problem && error.code === 'insufficient_user_authentication'
+  const message = isOld ? <OldLogin /> : explain(error)
   return (
     <Alert color="red" role="alert">
-      {error instanceof Problem && error.code === 'insufficient_user_authentication' ? <OldLogin key={error.requestId} /> : explain(error)}
+      {error instanceof Problem && (isOld || error.status === 401) ? (
+        <UntilNewLogin key={error.requestId}>{message}</UntilNewLogin>
+      ) : (
+        message
+      )}
       {error instanceof Problem && error.requestId && error.status >= 500 && (
         <Text size="xs" mt={4}>
           {t('common.request', { id: error.requestId })}

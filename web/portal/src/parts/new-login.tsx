@@ -1,5 +1,5 @@
 import { Anchor, Button, Container, Modal, Text } from '@mantine/core'
-import { useEffect, useEffectEvent, useState } from 'react'
+import { useEffect, useEffectEvent, useState, type ReactNode } from 'react'
 import { base } from '../api/client'
 import { useText } from '../text/text'
 
@@ -30,12 +30,17 @@ export const NewLogin = () => {
   )
 }
 
-/** OldLogin explains that a change needs a recent login. */
-export const OldLogin = () => {
+/** UntilNewLogin shows why a change was refused, and after a new login that it can be repeated. */
+export const UntilNewLogin = ({ children }: { children: ReactNode }) => {
   const t = useText()
   const [isRenewed, setRenewed] = useState(false)
   useNewLogin(() => setRenewed(true))
-  if (isRenewed) return t('login.renewed')
+  return isRenewed ? t('login.renewed') : children
+}
+
+/** OldLogin explains that a change needs a recent login. */
+export const OldLogin = () => {
+  const t = useText()
   return (
     <>
       {t('login.old')}{' '}

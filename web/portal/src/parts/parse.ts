@@ -21,7 +21,7 @@ export const lines = (text: string) =>
 export const words = (text: string) => text.split(/\s+/).filter(Boolean)
 
 /** numberOf parses a duration's seconds. Other input is returned unchanged, because the server knows notations such as 8h. */
-export const numberOf = (text: string) => (/^-?\d*\.?\d*$/.test(text) ? Number(text) : text) as number
+export const numberOf = (text: string) => (/^(-?(\d+\.?\d*|\.\d+))?$/.test(text) ? Number(text) : text) as number
 
 /**
  * wholeOf parses a whole number, whose digits may be grouped as in the page's language. An empty field gives undefined.

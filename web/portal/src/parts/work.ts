@@ -1,6 +1,7 @@
 import { skipToken, useQuery, useQueryClient, type QueryClient } from '@tanstack/react-query'
 import { forgetWrites } from '../api/client'
 import { refetch } from './act'
+import { announce } from './notice'
 
 type Work<T> = { running: boolean; told?: T; error?: unknown }
 
@@ -19,6 +20,7 @@ export const useWork = <A, T>(
   const put = (change: Partial<Work<T>>) => queries.setQueryData<Work<T>>(queryKey, (was) => ({ running: false, ...was, ...change }))
   /** run throws errors to its caller. begin only stores them, and is never a repeat. */
   const run = async (argument: A) => {
+    announce() // an earlier confirmation must not stand beside an error
     put({ running: true, told: undefined, error: undefined })
     try {
       await work(argument, (told) => put({ told }))

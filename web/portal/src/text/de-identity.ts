@@ -46,6 +46,8 @@ export const identity = {
   'users.delete_help': 'Benutzer, Sitzungen und Einwilligungen verschwinden, und jedes Token wird sofort abgelehnt.',
   'users.affected': 'Betroffene Benutzer: {n}',
   'users.affected_at_least': 'Betroffene Benutzer: mindestens {n}',
+  'users.linked': 'Verknüpfte Konten',
+  'users.unlink_help': 'Die Anmeldung mit {name} ist danach nicht mehr möglich. Sie ist vielleicht der einzige Zugang.',
   'users.factor.external': 'verknüpftes Konto',
   'users.lapsed_roles': 'Vom Anbieter nicht mehr vergeben',
   'users.factor.totp': 'Authenticator',

@@ -15,6 +15,7 @@ export const subscriptions = {
   'report.next': 'Nächste Seite',
   'report.caller': 'Aufrufer',
   'report.granted_by': 'Gewährt von',
+  'report.started_by': 'gestartet von {name}',
   'report.user_scopes': 'Für Benutzer: {names}',
   'report.kind.client': 'Client',
   'report.kind.api_key': 'API-Schlüssel',

@@ -206,6 +206,7 @@ export const de: Record<Key, string> = {
   'secret.ends_previous': 'Das vorherige Secret gilt noch und ist vielleicht in Gebrauch. Ein neues Secret beendet es sofort.',
   'secret.set_expiry': 'Ablauf festlegen',
   'secret.end_previous': 'Voriges Secret beenden',
+  'secret.end_previous_help': 'Wer es noch verwendet, erhält keine Tokens mehr. Das lässt sich nicht rückgängig machen.',
   'secret.end_leaked': 'Altes Secret als bekannt geworden beenden',
   'secret.end_leaked_help':
     'Erzeugen Sie zuerst ein neues Secret und starten Sie die Aufrufer damit neu. Danach beendet dies das alte Secret und die Tokens, die es erhalten hat. Das neue Secret und seine Tokens bleiben gültig.',

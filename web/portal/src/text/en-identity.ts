@@ -43,6 +43,8 @@ export const identity = {
   'users.delete_help': 'This deletes the user with their sessions and consents, and revokes all their tokens.',
   'users.affected': 'Users affected: {n}',
   'users.affected_at_least': 'Users affected: at least {n}',
+  'users.linked': 'Linked accounts',
+  'users.unlink_help': 'The user can no longer sign in with {name}. That may be her only way in.',
   'users.factor.external': 'linked account',
   'users.lapsed_roles': 'No longer given by her provider',
   'users.factor.totp': 'authenticator',

@@ -15,6 +15,7 @@ export const subscriptions = {
   'report.next': 'Next page',
   'report.caller': 'Caller',
   'report.granted_by': 'Granted by',
+  'report.started_by': 'started by {name}',
   'report.user_scopes': 'For users: {names}',
   'report.kind.client': 'Client',
   'report.kind.api_key': 'API key',

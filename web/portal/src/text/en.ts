@@ -200,6 +200,7 @@ export const en = {
   'secret.ends_previous': 'The previous secret still works, and may be in use. A new secret ends it at once.',
   'secret.set_expiry': 'Set expiry',
   'secret.end_previous': 'End the previous secret',
+  'secret.end_previous_help': 'Callers that still use it get no more tokens. This cannot be undone.',
   'secret.end_leaked': 'End the old secret as leaked',
   'secret.end_leaked_help':
     'First make a new secret, and restart the callers with it. This then ends the old secret and the tokens that it got. The new secret and its tokens stay valid.',
