@@ -36,7 +36,7 @@ var allowedImports = map[string][]string{
 	"sdk/...":            {},
 	"sdk/gateway":        {"internal/gateway"},
 	"sdk/gateway/gossip": {"sdk/gateway", "internal/gateway/gossip"},
-	"internal/gateway": {"internal/gateway/wire", "internal/verify", "internal/match", "internal/crypto/clientcert",
+	"internal/gateway": {"internal/gateway/wire", "internal/verify", "internal/match", "internal/crypto/clientcert", "internal/textfile",
 		"internal/oauth", "internal/outside", "internal/net/anyquery", "internal/subscription", "internal/plans"},
 	"internal/gateway/gossip": {"internal/gateway", "internal/net/gossip", "internal/net/member"},
 	"internal/gateway/wire":   {"internal/plans", "internal/match", "internal/verify", "internal/outside"},

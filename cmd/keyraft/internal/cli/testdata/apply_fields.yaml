@@ -185,7 +185,7 @@ kinds:
   Subscription:
     path: /admin/v1/subscriptions
     objects: [{spec: {api: other, application: Shop}}]
-    fixed: [api, application, client_id, key_manager]
+    fixed: [api, application, application_name, client_id, key_manager]
     staying: [state]
     changes:
       state: {state: blocked}
