@@ -98,7 +98,9 @@ export const APIImport = () => {
       {seen && (
         <Section title={seen.report.name}>
           <Stack>
-            <Text role="status">{t(`import.${seen.report.result}`, { count: seen.report.operations })}</Text>
+            <Text role="status">
+              {t(`import.${seen.report.result}`, { count: seen.report.operations, closed: seen.report.closed, public: seen.report.public })}
+            </Text>
             {seen.report.notes.length > 0 && (
               <List size="sm" style={{ overflowWrap: 'anywhere' }}>
                 {seen.report.notes.map((n, i) => (
