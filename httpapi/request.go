@@ -132,7 +132,7 @@ func TenantID(c *fasthttp.RequestCtx) string {
 }
 
 // RequestID returns a copy of the request's ID, which is also sent in the response. The ID is the client's
-// X-Request-Id if that has 1 to 64 letters, digits and dashes.
+// X-Request-Id if that has 1 to 64 letters, digits, dashes and underscores.
 func RequestID(c *fasthttp.RequestCtx) string {
 	r := requestOf(c)
 	if r == nil {

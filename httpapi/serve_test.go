@@ -194,9 +194,10 @@ func TestUnsafeRequestIDIsReplaced(t *testing.T) {
 	for name, id := range map[string]string{
 		"a plain one": "abc-DEF-123", "none": "", "with a dot": "a.b", "too long": strings.Repeat("a", 65),
 		"64 letters": strings.Repeat("a", 64), "with a space": "a b", "8-bit": "\xc3\xa9", "with markup": "<b>",
+		"with an underscore": "order_42", "an API key": "krk1_" + strings.Repeat("a", 43),
 	} {
 		got := sendOne(t, s.addr, rawRequest("GET /plain HTTP/1.1", "Host: a", "X-Request-Id: "+id, "", "")).header.Get("X-Request-Id")
-		if id == "abc-DEF-123" || id == strings.Repeat("a", 64) {
+		if id == "abc-DEF-123" || id == "order_42" || id == strings.Repeat("a", 64) {
 			assert.Equal(t, id, got, name)
 			continue
 		}

@@ -47,7 +47,7 @@ components:
   headers:
     Immutable: {required: true, schema: {type: string, pattern: '^public, max-age=[0-9]+, immutable$'}}
     PagePolicy: {description: Blocks content from other origins and forbids framing the page, required: true, schema: {type: string, pattern: "^default-src 'none';"}}
-    RequestId: {required: true, description: "The caller's X-Request-Id if it has 1 to 64 letters, digits and dashes. Otherwise a new ID", schema: {type: string}}
+    RequestId: {required: true, description: "The caller's X-Request-Id if it has 1 to 64 letters, digits, dashes and underscores. Otherwise a new ID", schema: {type: string}}
     NoStore: {required: true, schema: {type: string, enum: [no-store]}}
     MaxAge: {required: true, schema: {type: string, pattern: '^public, max-age=[0-9]+$'}}
     AppliedIndex: {required: true, description: The response reflects all changes up to this Raft index, schema: {type: string, pattern: '^[0-9]+$'}}

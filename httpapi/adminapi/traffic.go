@@ -30,7 +30,7 @@ func (a *api) listRefusals(r *request) (err error) {
 	case err != nil:
 		return err
 	case f.RequestID != "" && !refusals.IsRequestID(f.RequestID):
-		return invalidField("request_id", "copy the X-Request-Id header of the response: up to 64 letters, digits and dashes")
+		return invalidField("request_id", "copy the X-Request-Id header of the response: up to 64 letters, digits, dashes and underscores")
 	case r.caller.Tenant != "" && all:
 		return oauth.InsufficientScope.With("this call is for the whole cluster; use the cluster's admin token")
 	case r.caller.Tenant != "":

@@ -212,12 +212,15 @@ func (g *Gateway) apiRequest(u *Request) match.Request {
 	}
 }
 
+var tokenTooLarge = fmt.Sprintf("the access token is too large; have its issuer put fewer claims into it, so that it has at most %d bytes",
+	verify.MaxSize)
+
 // resolveToken validates the request's token and returns its cache entry. On a cache miss, it verifies the
 // JWT or introspects the token. It refuses expired and revoked tokens. It also returns the gateway state that
 // it used, which may be newer than v.
 func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view) (*entry, *view, *Refusal) {
 	if len(u.Token) > verify.MaxSize {
-		return nil, nil, newRefusal(Malformed)
+		return nil, nil, refusalOf(Malformed, tokenTooLarge)
 	}
 
 	id := g.cache.hash.hashBytes(unsafe.Slice(unsafe.StringData(u.Token), len(u.Token))) // read only, not kept

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
 // Record describes one refused request. Fields that do not apply are empty.
@@ -151,14 +153,21 @@ func measureWord(text string) (length int, isRandom bool) {
 	return max(length, 1), length >= MinSecret && mixed
 }
 
-// IsRequestID reports whether a caller's X-Request-Id can be adopted: 1 to 64 letters, digits and dashes.
+// IsRequestID reports whether a caller's X-Request-Id can be adopted: 1 to 64 letters, digits, dashes and underscores, but not in the
+// form of a secret of Keyraft's.
 func IsRequestID[Text string | []byte](id Text) bool {
 	for i := range len(id) {
 		letter := 'a' <= id[i]|0x20 && id[i]|0x20 <= 'z'
 		digit := '0' <= id[i] && id[i] <= '9'
-		if !letter && !digit && id[i] != '-' {
+		if !letter && !digit && id[i] != '-' && id[i] != '_' {
+			return false
+		}
+		if id[i] == '_' && len(id)-i > MinSecret && secretPrefix.MatchString(string(id[max(i-len("whsec"), 0):i])) {
 			return false
 		}
 	}
 	return len(id) >= 1 && len(id) <= 64
 }
+
+// secretPrefix matches what stands before the underscore in Keyraft's tokens, keys and webhook secrets.
+var secretPrefix = lazyregexp.New(`(kr[a-z]?1|kr[ir]|whsec)$`)

@@ -65,7 +65,7 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 }
 
 // ReportRefusal tells the cluster of a refused request, so that "keyraft refusals" finds it by the ID that the caller was
-// given: 1 to 64 letters, digits and dashes. It ignores a request with another ID. Of r, it sends the method, the
+// given: 1 to 64 letters, digits, dashes and underscores. It ignores a request with another ID. Of r, it sends the method, the
 // address, a known API, the ID of an API key, and the path as far as it consists of plain words.
 //
 // It never waits for a node, and drops refusals of the loudest callers if it gets over a hundred a second. It returns
