@@ -197,6 +197,7 @@ func publishedOperations(a *state.API) wire.API {
 	out.Backend = match.Backend{
 		Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt(), Audience: a.GetBackendAudience(), PassToken: a.GetPassToken(),
 		KeepHost: a.GetKeepHost(), TimeoutSeconds: a.GetBackendTimeout(), HasDeveloper: a.GetOwner() != "", HidesCaller: a.GetHidesCaller(),
+		KeepOrigin: a.GetKeepOrigin(), EncodedSlashes: a.GetEncodedSlashes(),
 	}
 	if !a.GetUnconfirmed() {
 		out.Backend.URL = a.GetBackend()

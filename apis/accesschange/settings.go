@@ -127,6 +127,8 @@ func takesNothing(field string, old, next *state.API) bool {
 		return len(old.GetAllowedOrigins()) > 0 && keepsAll(old.GetAllowedOrigins(), next.GetAllowedOrigins())
 	case "allow_cookies":
 		return next.GetAllowCookies()
+	case "encoded_slashes":
+		return next.GetEncodedSlashes()
 	case "checks_preflights":
 		return !next.GetChecksPreflights()
 	case "hides_caller":

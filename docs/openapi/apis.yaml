@@ -672,6 +672,8 @@ components:
           pass_token: {type: boolean, description: "If true, the backend gets the caller's access token, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
           pass_identity: {type: boolean, description: "If true, a backend for which the gateway has a credential also gets the caller's identity headers, address and cookies"}
           keep_host: {type: boolean, description: "If true, the gateway's proxy sends the host of `address`, or without one the caller's Host header, instead of the backend's own"}
+          keep_origin: {type: boolean, description: "If true, the gateway's proxy passes on the Origin header of a page that it has allowed"}
+          encoded_slashes: {type: boolean, description: 'If true, `%2F` is a part of its path segment. The backend, and each proxy before it, must split a path at its slashes first, and then decode each segment once'}
           backend_timeout: {$ref: 'common.yaml#/components/schemas/Lifetime', description: "How long the gateway's proxy waits for the headers of the backend's answer, up to a day. The default is ten minutes"}
           access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
           warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}

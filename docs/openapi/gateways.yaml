@@ -807,6 +807,8 @@ components:
                   audience: {type: string, description: Of the JWT in WSO2's form}
                   pass_token: {type: boolean}
                   keep_host: {type: boolean}
+                  keep_origin: {type: boolean}
+                  encoded_slashes: {type: boolean, description: 'It splits a path at its slashes first, and then decodes each segment once'}
                   hides_caller: {type: boolean, description: "Beside the gateway's credential, it gets no identity headers, address or cookies"}
                   timeout: {type: integer, format: int64, description: Seconds to wait for the headers of an answer. The default is 600}
               audience: {type: array, items: {type: string}}
@@ -890,7 +892,7 @@ components:
             type: object
             required: [request_id, status, reason]
             properties:
-              request_id: {type: string, description: 'Up to 64 letters, digits and dashes'}
+              request_id: {type: string, description: 'Up to 64 letters, digits, dashes and underscores'}
               age_ms: {type: integer, format: int64, minimum: 0, description: The time since the refusal}
               tenant: {type: string}
               client_id: {type: string, description: Only of an authentic token}

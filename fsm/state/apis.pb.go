@@ -120,9 +120,11 @@ type API struct {
 	AccessTokenTyp string   `protobuf:"bytes,25,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,26,opt,name=backend,proto3" json:"backend,omitempty"`
-	SandboxBackend string `protobuf:"bytes,27,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`  // for sandbox keys
-	KeepHost       bool   `protobuf:"varint,28,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                   // the backend gets the caller's Host instead of its own
-	BackendTimeout int64  `protobuf:"varint,29,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"` // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
+	SandboxBackend string `protobuf:"bytes,27,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`   // for sandbox keys
+	KeepHost       bool   `protobuf:"varint,28,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                    // the backend gets the caller's Host instead of its own
+	KeepOrigin     bool   `protobuf:"varint,481,opt,name=keep_origin,json=keepOrigin,proto3" json:"keep_origin,omitempty"`             // it gets the Origin of a page that the gateway has allowed
+	BackendTimeout int64  `protobuf:"varint,29,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"`  // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
+	EncodedSlashes bool   `protobuf:"varint,480,opt,name=encoded_slashes,json=encodedSlashes,proto3" json:"encoded_slashes,omitempty"` // it splits a path at its slashes first, and then decodes each segment once
 	// Its end.
 	// seconds: since when it takes no new subscribers; 0: it is not deprecated
 	DeprecatedAt int64 `protobuf:"varint,30,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"`
@@ -415,11 +417,25 @@ func (x *API) GetKeepHost() bool {
 	return false
 }
 
+func (x *API) GetKeepOrigin() bool {
+	if x != nil {
+		return x.KeepOrigin
+	}
+	return false
+}
+
 func (x *API) GetBackendTimeout() int64 {
 	if x != nil {
 		return x.BackendTimeout
 	}
 	return 0
+}
+
+func (x *API) GetEncodedSlashes() bool {
+	if x != nil {
+		return x.EncodedSlashes
+	}
+	return false
 }
 
 func (x *API) GetDeprecatedAt() int64 {
@@ -1807,7 +1823,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x89\x17\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xdb\x17\n" +
 	"\x03API\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
 	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
@@ -1841,8 +1857,11 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x10access_token_typ\x18\x19 \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
 	"\abackend\x18\x1a \x01(\tR\abackend\x12'\n" +
 	"\x0fsandbox_backend\x18\x1b \x01(\tR\x0esandboxBackend\x12\x1b\n" +
-	"\tkeep_host\x18\x1c \x01(\bR\bkeepHost\x12-\n" +
-	"\x0fbackend_timeout\x18\x1d \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12-\n" +
+	"\tkeep_host\x18\x1c \x01(\bR\bkeepHost\x12 \n" +
+	"\vkeep_origin\x18\xe1\x03 \x01(\bR\n" +
+	"keepOrigin\x12-\n" +
+	"\x0fbackend_timeout\x18\x1d \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12.\n" +
+	"\x0fencoded_slashes\x18\xe0\x03 \x01(\bB\x04\xc0\xb5\x18\x03R\x0eencodedSlashes\x12-\n" +
 	"\rdeprecated_at\x18\x1e \x01(\x03B\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\fdeprecatedAt\x12%\n" +
 	"\tsunset_at\x18\x1f \x01(\x03B\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\bsunsetAt\x12 \n" +
 	"\bsucceeds\x18  \x01(\tB\x04\xe0\xb5\x18\x01R\bsucceeds\x12-\n" +

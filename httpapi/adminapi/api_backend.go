@@ -29,6 +29,8 @@ type backendSettings struct {
 	PassToken      bool     `json:"pass_token,omitempty"`
 	PassIdentity   *bool    `json:"pass_identity,omitempty"`
 	KeepHost       bool     `json:"keep_host,omitempty"`
+	KeepOrigin     bool     `json:"keep_origin,omitempty"`
+	EncodedSlashes bool     `json:"encoded_slashes,omitempty"`
 
 	BackendTimeout clients.Seconds `json:"backend_timeout,omitempty"`
 }
@@ -39,6 +41,7 @@ func backendSettingsOf(s *state.API) backendSettings {
 		AcceptsTokens: new(!s.GetTokensOff()), TokenHeader: s.GetTokenHeader(), WebSocketToken: s.GetWebsocketToken(),
 		ClaimHeaders: s.GetClaimHeaders(), BackendJWT: s.GetBackendJwt(), JWTAudience: s.GetBackendAudience(), PassToken: s.GetPassToken(),
 		KeepHost: s.GetKeepHost(), BackendTimeout: clients.Seconds(s.GetBackendTimeout()),
+		KeepOrigin: s.GetKeepOrigin(), EncodedSlashes: s.GetEncodedSlashes(),
 	}
 }
 
@@ -53,6 +56,8 @@ func (b *backendSettings) storeBackendSettings(s *state.API) {
 	s.BackendAudience = b.JWTAudience
 	s.PassToken = b.PassToken
 	s.KeepHost = b.KeepHost
+	s.KeepOrigin = b.KeepOrigin
+	s.EncodedSlashes = b.EncodedSlashes
 	s.BackendTimeout = int64(b.BackendTimeout)
 }
 

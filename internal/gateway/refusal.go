@@ -208,7 +208,8 @@ func newRefusal(reason Reason) *Refusal {
 	case AmbiguousPath:
 		r.Status = 403
 		r.Code = codeInvalidRequest
-		r.Message = "the path is ambiguous; send it without encoded slashes, empty segments, dot segments or semicolons"
+		r.Message = "the path is ambiguous; send it without dot segments, empty segments, semicolons or control characters; " +
+			"for a slash within a value, the API needs encoded_slashes"
 	case UnknownOperation:
 		r.Status = 403
 		r.Code = codeInvalidRequest

@@ -25,6 +25,10 @@ type Backend struct {
 	KeepHost       bool  `json:"keep_host,omitempty"` // it gets the caller's Host instead of its own
 	TimeoutSeconds int64 `json:"timeout,omitempty"`   // see Timeout
 
+	// A gateway that does not know these two acts as if they were off, so neither is a feature that an API requires.
+	KeepOrigin     bool `json:"keep_origin,omitempty"`     // it gets the Origin of a page that the proxy has allowed
+	EncodedSlashes bool `json:"encoded_slashes,omitempty"` // it splits a path at its slashes first, and then decodes each segment once
+
 	Claims    []string `json:"claims,omitempty"` // as headers, and in the JWT; see SplitClaim
 	JWT       bool     `json:"jwt,omitempty"`
 	Audience  string   `json:"audience,omitempty"`   // of the JWT in WSO2's form

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -21,8 +22,8 @@ func ParseBackend(address string) (*url.URL, error) {
 	if strings.ContainsFunc(address, func(c rune) bool { return c <= ' ' || c > '~' }) || strings.Contains(u.Host, "*") {
 		return nil, errors.New("not a plain URL; write it in ASCII, without spaces and wildcards")
 	}
-	if len(readingsOf(cmp.Or(u.EscapedPath(), "/"))) == 0 {
-		return nil, errors.New("not a plain URL; write its path without dot segments")
+	if readings := readingsOf(cmp.Or(u.EscapedPath(), "/")); len(readings) == 0 || slices.ContainsFunc(readings, hasMarkedControl) {
+		return nil, errors.New("not a plain URL; write its path without dot segments and control characters")
 	}
 	return u, nil
 }

@@ -66,6 +66,23 @@ func (r *Operation) Check() error {
 	return nil
 }
 
+// hasSameRule reports whether two operations admit the same callers on the same terms.
+func (r *Operation) hasSameRule(other *Operation) bool {
+	return r.Public == other.Public && r.Closed == other.Closed && r.UsersOnly == other.UsersOnly &&
+		r.RatePerAddress == other.RatePerAddress && r.NoWebSocket == other.NoWebSocket && r.BeyondBudget == other.BeyondBudget &&
+		slices.Equal(r.listScopeChoices(), other.listScopeChoices())
+}
+
+// listScopeChoices returns the sets of scopes of which a token needs one, in a form that does not depend on their order.
+func (r *Operation) listScopeChoices() []string {
+	choices := slices.Clone(r.Scopes)
+	for _, set := range r.ScopeSets {
+		choices = append(choices, strings.Join(slices.Sorted(slices.Values(set)), " "))
+	}
+	slices.Sort(choices)
+	return choices
+}
+
 // isName reports whether a path segment is a parameter such as {id}.
 func isName(segment string) bool {
 	return len(segment) > 2 && segment[0] == '{' && segment[len(segment)-1] == '}' && !strings.ContainsAny(segment[1:len(segment)-1], "{}*")
@@ -119,6 +136,9 @@ type routes struct {
 	rated   bool     // an operation has a rate for each address
 	methods []string // the methods that operations name
 	mcp     mcpRoutes
+
+	hasOneRule  bool // all operations have the same
+	splitsFirst bool // see Backend.EncodedSlashes
 }
 
 // node is one path segment in the route tree.
@@ -140,6 +160,8 @@ func (a *API) routeTree() *routes {
 		if plain, ok := decodePath(t.context); ok { // it was checked when it was saved
 			t.context = plain
 		}
+		t.splitsFirst = a.Backend.EncodedSlashes
+		t.hasOneRule = !slices.ContainsFunc(a.Operations, func(r Operation) bool { return !r.hasSameRule(&a.Operations[0]) })
 		for _, r := range a.Operations {
 			t.top.add(r.Path, r, shapeOf)
 			t.folded.add(r.Path, r, func(segment string) string { return foldCase(shapeOf(segment)) })
@@ -482,7 +504,7 @@ func (t *routes) checkReadings(who caller, r Request, raw string) (needs []strin
 	if path, ok := cleanPath(raw); ok {
 		return t.checkPath(who, r, path)
 	}
-	readings := listReadings(raw)
+	readings := t.selectReadings(raw)
 	if len(readings) == 0 {
 		return nil, AmbiguousPath
 	}
@@ -493,6 +515,20 @@ func (t *routes) checkReadings(who caller, r Request, raw string) (needs []strin
 		}
 	}
 	return needs, v
+}
+
+// selectReadings returns the readings of a path that the API's backend may have, or nil if they cannot be known.
+func (t *routes) selectReadings(raw string) []string {
+	readings := listReadings(raw)
+	switch {
+	case readings == nil: // also where the backend splits first, since it may use a value such as ..%2Fa as a file's name
+		return nil
+	case t.splitsFirst:
+		return listReadingsBy(cleanups, raw)
+	case !t.hasOneRule && slices.ContainsFunc(readings, hasMarkedControl): // a router may take it for a separator or an end
+		return nil
+	}
+	return readings
 }
 
 // checkPath decides whether the caller may access one decoded path with r's HTTP method.

@@ -17,37 +17,48 @@ const (
 )
 
 // Placeholders for encoded slashes and empty segments in a request path. They are substituted before route
-// matching, which splits the path at every slash. Requests cannot contain them, because paths with control
-// characters are rejected.
+// matching, which splits the path at every slash. Requests cannot contain them, because each control character
+// of theirs becomes anyControl.
 const (
 	encodedSlash = "\x00" // %2F, read as a part of its segment
 	emptyValue   = "\x01" // an empty segment, read as a value of {name}
 	emptyOther   = "\x02" // an empty segment that only a trailing * matches
+	anyControl   = '\x04' // a control character, which no operation's path has
 )
 
 // rewrites lists what proxies and backends do to a path. Each server applies some of them, in its own order.
-var rewrites = [...]func(string) string{
+var rewrites = slices.Concat(decodings, cleanups)
+
+// decodings are the rewrites of a server that decodes a path before it splits it, or more than once.
+var decodings = []func(string) string{
 	func(p string) string { return decodeOnly(p, func(c byte) bool { return c == '/' }) },
 	func(p string) string { return decodeOnly(p, func(c byte) bool { return c == '\\' }) },
 	func(p string) string { return decodeOnly(p, func(c byte) bool { return c == ';' }) },
 	func(p string) string {
 		return decodeOnly(p, func(c byte) bool { return c != '/' && c != '\\' && c != ';' })
 	},
+}
+
+// cleanups are the rewrites that any server may apply.
+var cleanups = []func(string) string{
 	func(p string) string { return strings.ReplaceAll(p, `\`, "/") },
 	func(p string) string { before, _, _ := strings.Cut(p, ";"); return before },
 	func(p string) string { return strings.ToValidUTF8(p, "") },
 	dropParameters,
 	mergeSlashes,
+	dropControls,
 }
 
 // listReadings returns every decoded path that a proxy or backend might derive from the raw URL path, as
-// servers normalize paths differently. It returns nil if the path is malformed or has too many readings, and if one
-// has a dot segment or names a host, since that may lead to any API.
-func listReadings(path string) []string {
+// servers normalize paths differently. It returns nil if the path is malformed or has too many readings, if one
+// has a dot segment or names a host, since that may lead to any API, and if one has NUL, CR or LF, which end a text or a line.
+func listReadings(path string) []string { return listReadingsBy(rewrites, path) }
+
+func listReadingsBy(rewrites []func(string) string, path string) []string {
 	if !strings.HasPrefix(path, "/") || strings.Contains(path, "#") || len(path) > maxUnclearPath {
 		return nil
 	}
-	if !hasValidEscapes(path) || !utf8.ValidString(decodeAll(path)) {
+	if hasControl(path) || !hasValidEscapes(path) || !utf8.ValidString(decodeAll(path)) {
 		return nil
 	}
 
@@ -55,7 +66,7 @@ func listReadings(path string) []string {
 	var readings []string
 	for i := 0; i < len(forms); i++ {
 		form := forms[i]
-		if form == "" || len(forms) > maxReadings || hasControl(decodeAll(form)) {
+		if form == "" || len(forms) > maxReadings || strings.ContainsAny(decodeAll(form), "\x00\r\n") {
 			return nil
 		}
 		if namesHost(form) || hasDotSegment(form) {
@@ -84,9 +95,34 @@ func decodeSegments(path, empty string) string {
 			segments[i] = empty
 			continue
 		}
-		segments[i] = strings.ReplaceAll(decodeAll(segment), "/", encodedSlash)
+		segments[i] = strings.ReplaceAll(markControls(decodeAll(segment)), "/", encodedSlash)
 	}
 	return strings.Join(segments, "/")
+}
+
+// markControls replaces each control character with anyControl.
+func markControls(text string) string {
+	if !hasControl(text) {
+		return text
+	}
+	marked := []byte(text)
+	for i, c := range marked {
+		if isControl(c) {
+			marked[i] = anyControl
+		}
+	}
+	return string(marked)
+}
+
+func hasMarkedControl(reading string) bool { return strings.ContainsRune(reading, anyControl) }
+
+// dropControls removes the control characters, encoded or not. URL parsers drop tabs, and some routers trim each segment.
+func dropControls(path string) string {
+	path = decodeOnly(path, isControl)
+	if !hasControl(path) {
+		return path
+	}
+	return string(slices.DeleteFunc([]byte(path), isControl))
 }
 
 // decodeOnly decodes the percent-escapes of the bytes that wanted accepts, and copies all other text.
@@ -157,6 +193,8 @@ func hasEscape(s string) bool {
 	}
 	return false
 }
+
+func isControl(c byte) bool { return c < ' ' || c == 0x7f }
 
 func hasControl(s string) bool {
 	return strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })

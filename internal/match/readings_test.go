@@ -223,3 +223,66 @@ func TestNoPreflightReachesAPathThatIsClosedToAll(t *testing.T) {
 		assert.Equal(t, want, api.AllowsPreflight(match.Request{Method: "OPTIONS", URL: path}), path)
 	}
 }
+
+func TestAControlCharacterPassesWhereAllOperationsHaveOneRule(t *testing.T) {
+	t.Parallel()
+	read := []string{"read", "write"}
+	namespace := match.Operation{Method: "GET", Path: "/namespaces/{name}", Scopes: read}
+	alike := apiWith(t, namespace, match.Operation{Path: "/config", ScopeSets: [][]string{{"write"}, {"read"}}})
+	check := func(api *match.API, url string) match.Verdict {
+		_, verdict := api.CheckScopes("read", match.Request{Method: "GET", URL: url})
+		return verdict
+	}
+
+	for _, api := range []*match.API{alike, apiWith(t), apiWith(t, match.Operation{Method: "*", Path: "/*", Scopes: read})} {
+		for _, code := range []string{"01", "02", "03", "04", "09", "1F", "1f", "7F", "251F"} {
+			assert.Equal(t, match.Allowed, check(api, "/namespaces/sales%"+code+"europe"), code)
+		}
+		for _, value := range []string{"a%00b", "a%0Ab", "a%0db", "a%250Ab", "a%250%09Ab", "a\x1fb", ".%09.", "..%1F", "%252%09e."} {
+			assert.Equal(t, match.AmbiguousPath, check(api, "/namespaces/"+value), value)
+		}
+	}
+	assert.Equal(t, match.AmbiguousPath, check(alike, "/con%09fig"), "only a backend that drops the tab finds an operation")
+
+	for _, other := range []match.Operation{
+		{Scopes: read[:1]}, {ScopeSets: [][]string{read}}, {Public: true}, {Scopes: read, Closed: true}, {Scopes: read, UsersOnly: true},
+	} {
+		other.Path = "/config"
+		assert.Equal(t, match.AmbiguousPath, check(apiWith(t, namespace, other), "/namespaces/sales%1Feurope"), "%+v", other)
+	}
+}
+
+func TestABackendThatSplitsFirstTakesEncodedSlashes(t *testing.T) {
+	t.Parallel()
+	build := func(encodedSlashes bool) *match.API {
+		return mustBuildTable(t, nil, []match.API{{
+			Name: "registry", Context: "/v1", Backend: match.Backend{EncodedSlashes: encodedSlashes}, Operations: []match.Operation{
+				{Path: "/repositories/{name}/tags", Scopes: []string{"read"}},
+				{Path: "/repositories/{name}", Scopes: []string{"admin"}},
+				{Path: "/repositories/secret/tags", Scopes: []string{"admin"}},
+				{Path: "/files/*", Scopes: []string{"read"}},
+			},
+		}}).API("default", "registry")
+	}
+	plain, splitting := build(false), build(true)
+
+	const ambiguous = match.AmbiguousPath
+	for path, want := range map[string][2]match.Verdict{ // without the setting, and with it
+		"/repositories/team%2Fapp/tags":   {ambiguous, match.Allowed},
+		"/repositories/team%252Fapp/tags": {ambiguous, match.Allowed},
+		"/repositories/a%3Bb%5Cc/tags":    {ambiguous, match.Allowed},
+		"/repositories/a%1Fb/tags":        {ambiguous, match.Allowed},
+		"/repositories/team%2Ftags":       {ambiguous, match.InsufficientScope},
+		"/repositories/%73ecret/tags":     {match.InsufficientScope, match.InsufficientScope},
+		"/repositories/secret;a/tags":     {ambiguous, ambiguous},
+		"/repositories/secret%09/tags":    {ambiguous, ambiguous},
+		"/repositories/..%2Fapp/tags":     {ambiguous, ambiguous},
+		"/repositories/a%0Ab/tags":        {ambiguous, ambiguous},
+		"/files/a%2Fb;c//d":               {match.Allowed, match.Allowed},
+	} {
+		for i, api := range []*match.API{plain, splitting} {
+			_, got := api.CheckScopes("read", match.Request{Method: "GET", URL: "/v1" + path})
+			assert.Equal(t, want[i], got, "%s, encoded_slashes: %t", path, api.Backend.EncodedSlashes)
+		}
+	}
+}

@@ -33,7 +33,7 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	for request, want := range map[string]string{
 		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /%62/x%2Fy",
 		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_operation",
-		"a.example /twin": "weak /twin",
+		"a.example /twin": "weak /twin", "root.example /x%1Fy": "root /x%1Fy", "root.example /admin%09/users": "ambiguous_path",
 		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
 	} {
 		host, target, _ := strings.Cut(request, " ")

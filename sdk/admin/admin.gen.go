@@ -79,8 +79,14 @@ type API struct {
 	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled bool `json:"enabled"`
 
+	// EncodedSlashes If true, `%2F` is a part of its path segment. The backend, and each proxy before it, must split a path at its slashes first, and then decode each segment once
+	EncodedSlashes *bool `json:"encoded_slashes,omitzero"`
+
 	// KeepHost If true, the gateway's proxy sends the host of `address`, or without one the caller's Host header, instead of the backend's own
 	KeepHost *bool `json:"keep_host,omitzero"`
+
+	// KeepOrigin If true, the gateway's proxy passes on the Origin header of a page that it has allowed
+	KeepOrigin *bool `json:"keep_origin,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
 	KeyManagers any `json:"key_managers"`
@@ -442,8 +448,14 @@ type APIMembers struct {
 	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled *bool `json:"enabled,omitzero"`
 
+	// EncodedSlashes If true, `%2F` is a part of its path segment. The backend, and each proxy before it, must split a path at its slashes first, and then decode each segment once
+	EncodedSlashes *bool `json:"encoded_slashes,omitzero"`
+
 	// KeepHost If true, the gateway's proxy sends the host of `address`, or without one the caller's Host header, instead of the backend's own
 	KeepHost *bool `json:"keep_host,omitzero"`
+
+	// KeepOrigin If true, the gateway's proxy passes on the Origin header of a page that it has allowed
+	KeepOrigin *bool `json:"keep_origin,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
 	KeyManagers any `json:"key_managers,omitzero"`

@@ -126,6 +126,8 @@ func fieldEdits() []fieldEdit {
 		{"backend", waits, object{"backend": "http://payroll.internal"}, nil},
 		{"sandbox_backend", waits, object{"sandbox_backend": "http://payroll.internal"}, nil},
 		{"keep_host", waits, object{"keep_host": true}, nil},
+		{"keep_origin", waits, object{"keep_origin": true}, nil},
+		{"encoded_slashes", waits, object{"encoded_slashes": true}, nil},
 		{"sandbox", waits, object{"sandbox": true}, nil},
 		{"partners", waits, object{"partners": true}, nil},
 		{"public_docs", waits, object{"public_docs": true, "partners": true}, nil},

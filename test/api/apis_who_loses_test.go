@@ -219,12 +219,12 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
 		}, {
 			"openapi": object{"text": tasksDocument}, "title": "Books", "pass_preflights": true, "pass_identity": true,
-			"open_to": nil, "any_audience": true,
+			"open_to": nil, "any_audience": true, "encoded_slashes": true,
 			"public_docs": together{"visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true},
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,
-			"keep_host": true, "backend_timeout": 60,
+			"keep_host": true, "keep_origin": true, "backend_timeout": 60,
 		}},
 		fixed: []string{"name", "kind", "created_at", "unconfirmed", "warnings", "owner_name", "under_way"},
 	})

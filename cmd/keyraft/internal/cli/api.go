@@ -99,6 +99,8 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.Bool("pass-identity", false, "tell a backend for which the gateway has a credential who calls, from where, and her cookies (pass_identity)")
 	f.Bool("pass-preflights", false, "behind another proxy, let CORS preflights reach the backend, which must answer them without data (pass_preflights)")
 	f.Bool("keep-host", false, "let the gateway's proxy send the host of --address, or else the caller's, instead of the backend's own (keep_host)")
+	f.Bool("keep-origin", false, "let the gateway's proxy pass on the Origin of an allowed page, for a backend that demands it (keep_origin)")
+	f.Bool("encoded-slashes", false, "take %2F for a part of its path segment; only if the backend splits a path before it decodes it, once (encoded_slashes)")
 	f.Bool("allow-cookies", false, "let pages at the allowed origins send cookies (allow_cookies)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.StringSlice("api-key-query", nil, "query parameters that may hold an API key, for callers that cannot send a header (api_key_query)")
@@ -127,7 +129,8 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	}
 	forBackend := map[string]string{
 		"websocket-token": "websocket_token", "backend-jwt": "backend_jwt", "pass-token": "pass_token", "keep-host": "keep_host",
-		"pass-identity": "pass_identity", "pass-preflights": "pass_preflights",
+		"pass-identity": "pass_identity", "pass-preflights": "pass_preflights", "keep-origin": "keep_origin",
+		"encoded-slashes": "encoded_slashes",
 	}
 	if err := setTypedFields(cmd, members, forBackend); err != nil {
 		return err

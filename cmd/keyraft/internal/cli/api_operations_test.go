@@ -56,7 +56,7 @@ func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {
 	const manager = `{"name":"k","type":"oidc","issuer":"https://k.example","certificates":{"kind":"jwks","value":"https://k.example/jwks"}}`
 	source.Expect(201, "POST", "/admin/v1/key-managers", manager)
 	source.run(0, "api", "create", "shop", "--key-manager", "k", "--claim-header", "org", "--backend-jwt", "--token-header", "X-Token",
-		"--pass-token", "--backend-audience", "urn:shop", "--keep-host", "--backend-timeout", "30s")
+		"--pass-token", "--backend-audience", "urn:shop", "--keep-host", "--backend-timeout", "30s", "--keep-origin", "--encoded-slashes")
 	source.Expect(204, "DELETE", "/admin/v1/key-managers/k?force=true&purge=true", nil)
 	source.Expect(201, "POST", "/admin/v1/key-managers", manager)
 	dir := t.TempDir()
@@ -66,6 +66,7 @@ func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {
 	assert.Subset(t, target.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON, map[string]any{
 		"key_managers": []any{}, "enabled": false, "claim_headers": []any{"org"}, "backend_jwt": true, "token_header": "X-Token",
 		"pass_token": true, "backend_audience": "urn:shop", "keep_host": true, "backend_timeout": 30.0,
+		"keep_origin": true, "encoded_slashes": true,
 	})
 }
 
