@@ -225,7 +225,9 @@ func isOrdinaryError(status int) bool {
 // refusals, and keeps the members by which the clients of model APIs and JSON-RPC tell errors apart.
 func (f answerFilter) describeError(response *http.Response) []byte {
 	var sent any
-	_ = json.NewDecoder(io.LimitReader(response.Body, maxErrorBody)).Decode(&sent) // any other body has nothing to keep
+	decoder := json.NewDecoder(io.LimitReader(response.Body, maxErrorBody))
+	decoder.UseNumber()
+	_ = decoder.Decode(&sent) // any other body has nothing to keep
 	members, _ := sent.(map[string]any)
 	sentDetail, _ := members["error"].(map[string]any)
 	message := ""
@@ -239,6 +241,10 @@ func (f answerFilter) describeError(response *http.Response) []byte {
 
 	detail := f.keepMembers(sentDetail, "type", "code", "param", "status", "innererror")
 	detail["message"] = message
+	if members["jsonrpc"] == "2.0" {
+		return f.describeRPCError(members["id"], sentDetail["data"], detail, response.StatusCode)
+	}
+
 	detail["type"] = cmp.Or(detail["type"], any("api_error"))
 	if text, ok := sentDetail["failed_generation"].(string); ok && isOrdinaryError(response.StatusCode) {
 		detail["failed_generation"] = f.maskMessage(text) // Groq's: what the model has written instead of a tool call
@@ -250,9 +256,6 @@ func (f answerFilter) describeError(response *http.Response) []byte {
 	}
 	document["type"] = "error"
 	document["error"] = detail
-	if members["jsonrpc"] == "2.0" {
-		document = map[string]any{"jsonrpc": "2.0", "id": nil, "error": detail}
-	}
 	body, _ := json.Marshal(document) // strings and small numbers always marshal
 	return body
 }
@@ -261,13 +264,18 @@ func (f answerFilter) describeError(response *http.Response) []byte {
 func (f answerFilter) keepMembers(object map[string]any, names ...string) map[string]any {
 	kept := map[string]any{}
 	for _, name := range names {
-		if number, ok := object[name].(float64); ok && number == float64(int16(number)) {
+		if number, ok := object[name].(json.Number); ok && isSmallInteger(number) {
 			kept[name] = number
 		} else if value := f.keepNames(object[name]); value != nil {
 			kept[name] = value
 		}
 	}
 	return kept
+}
+
+func isSmallInteger(number json.Number) bool {
+	value, err := number.Float64()
+	return err == nil && value == float64(int16(value))
 }
 
 // keepNames returns the names and flags in a value, such as the verdicts of Azure's content filter. It returns nil if nothing is left.

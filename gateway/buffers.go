@@ -2,9 +2,7 @@ package gateway
 
 import (
 	"bytes"
-	"context"
 	"io"
-	"net"
 	"net/http"
 	"sync"
 )
@@ -20,26 +18,6 @@ func newCopyBuffers() copyBuffers {
 
 func (b copyBuffers) Get() []byte       { return b.pool.Get().(*[copyBufferSize]byte)[:] }
 func (b copyBuffers) Put(buffer []byte) { b.pool.Put((*[copyBufferSize]byte)(buffer)) }
-
-// dial connects to a backend. A plain connection would allocate a buffer for each body that it sends.
-func (b copyBuffers) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: readTimeout}).DialContext(ctx, network, address)
-	if tcp, ok := conn.(*net.TCPConn); ok {
-		return &backendConn{tcp, b}, nil
-	}
-	return conn, err
-}
-
-type backendConn struct {
-	*net.TCPConn
-	buffers copyBuffers
-}
-
-func (c *backendConn) ReadFrom(body io.Reader) (int64, error) {
-	buffer := c.buffers.Get()
-	defer c.buffers.Put(buffer)
-	return io.CopyBuffer(struct{ io.Writer }{c.TCPConn}, body, buffer)
-}
 
 // largeBody is the body of an MCP or model call in a borrowed buffer. A transport may go on reading it after the response,
 // and must then fail rather than send a part of somebody else's call.

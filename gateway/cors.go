@@ -29,12 +29,13 @@ const (
 // that the backend or a refusal has. It does the same for the portal's calls at any API.
 type corsWriter struct {
 	http.ResponseWriter
-	isMCP    bool
-	cookies  bool   // the page may send cookies
-	isOwn    bool   // the page is at the API's own origin
-	allowed  string // the value of Access-Control-Allow-Origin, or "" if the request is from no page that may call
-	getsID   bool   // the next writer adds a request ID
-	hasBegun bool   // the final status is written
+	isMCP       bool
+	keepsOrigin bool   // the backend gets Origin in any case
+	cookies     bool   // the page may send cookies
+	isOwn       bool   // the page is at the API's own origin
+	allowed     string // the value of Access-Control-Allow-Origin, or "" if the request is from no page that may call
+	getsID      bool   // the next writer adds a request ID
+	hasBegun    bool   // the final status is written
 }
 
 // newCORSWriter returns nil unless the request is for an API that lists origins, or comes from the portal. route is the zero value if
@@ -50,6 +51,7 @@ func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route core
 	}
 
 	c := corsWriter{ResponseWriter: w, isMCP: api != nil && api.MCP != nil, getsID: p.server.cfg.AccessLog != nil}
+	c.keepsOrigin = api != nil && api.Backend.KeepOrigin
 	listsOrigins := api != nil && len(api.CORS.Origins) > 0
 	switch {
 	case listsOrigins && origin != "" && isListed(api, origin):
@@ -101,10 +103,10 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 		return false
 	}
 
-	if c.isNamed() { // many backends refuse every origin that they do not know themselves
+	if c.isNamed() && !c.keepsOrigin { // many backends refuse every origin that they do not know themselves
 		delete(r.Header, "Origin")
 	}
-	if c.isNamed() && !c.cookies && !c.isOwn && !isSameHost { // without Origin, the backend cannot see that they come from another site
+	if c.isNamed() && !c.cookies && !c.isOwn && !isSameHost { // the backend may not see that they come from another site
 		delete(r.Header, "Cookie")
 	}
 	return true
@@ -135,7 +137,7 @@ func (c *corsWriter) allowOrigin(header http.Header) {
 func (c *corsWriter) WriteHeader(status int) {
 	if status >= http.StatusOK && !c.hasBegun {
 		c.hasBegun = true
-		c.replaceHeaders()
+		c.replaceHeaders(status)
 	}
 	c.ResponseWriter.WriteHeader(status)
 }
@@ -150,7 +152,7 @@ func (c *corsWriter) Write(data []byte) (int, error) {
 // Unwrap lets an http.ResponseController reach the connection.
 func (c *corsWriter) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
-func (c *corsWriter) replaceHeaders() {
+func (c *corsWriter) replaceHeaders(status int) {
 	header := c.Header()
 	exposed := make([]string, 0, 16) // by name, since * means nothing to a page that sends cookies
 	for name := range header {
@@ -173,7 +175,7 @@ func (c *corsWriter) replaceHeaders() {
 	if c.getsID && header[headerRequestID] == nil {
 		exposed = append(exposed, headerRequestID)
 	}
-	if len(exposed) > 0 {
+	if len(exposed) > 0 && status != http.StatusNotModified { // the list would replace that of the cached answer, which has more headers
 		slices.Sort(exposed)
 		header[headerExpose] = []string{strings.Join(exposed, ", ")}
 	}

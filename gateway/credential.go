@@ -227,7 +227,7 @@ func withoutQuotes(ctx context.Context, err error) error {
 	if failure, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return failure
 	}
-	if hasTooManyHeaders(err) {
+	if isUnsent(err) {
 		return err
 	}
 	if err := ctx.Err(); err != nil {

@@ -194,7 +194,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	in := p.readRequest(r, route)
-	answer.describe(in)
+	answer.in = in
 	if cors := p.newCORSWriter(w, r, route, path); cors != nil {
 		w = cors
 		if !p.admitPage(cors, r, in) {
@@ -454,6 +454,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			if pr.Out.Body != nil && pr.Out.GetBody != nil {
 				// ReverseProxy hides that the body is in memory. The transport would send the headers in a packet of their own.
 				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
+				pr.Out.Header.Del("Expect")       // the caller has already sent it
 			}
 			pr.Out.Close = mayStayUnread(r, who)
 
@@ -466,6 +467,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 				restoreAuthorization(pr.Out.Header, pr.In.Header, in.source)
 			}
 			setForwarded(pr.Out.Header, in, route)
+			if p.server.cfg.AccessLog != nil {
+				pr.Out.Header.Set(headerRequestID, in.chooseRequestID())
+			}
 			if credential != nil && route.API.Backend.HidesCaller {
 				hideCaller(pr.Out.Header, who, route.API)
 			}

@@ -24,15 +24,11 @@ func (p *proxy) beginAnswer(w http.ResponseWriter, r *http.Request) *answer {
 	return &answer{ResponseWriter: w, proxy: p, request: r, began: p.server.cfg.AccessLog.now()}
 }
 
-// describe tells the answer what the request asks for. With an access log, a request without an ID gets one for its backend.
-func (a *answer) describe(in *inputs) {
-	a.in = in
-	if a.proxy.server.cfg.AccessLog != nil && in.requestID == "" {
-		a.request.Header.Set(headerRequestID, in.chooseRequestID())
-	}
-}
-
 func (a *answer) WriteHeader(status int) {
+	// HTTP/1.0 knows no interim answers (RFC 9110 §15.2). net/http sends its own 100 when the body is first read.
+	if status < http.StatusOK && !a.request.ProtoAtLeast(1, 1) || status == http.StatusContinue {
+		return
+	}
 	if a.status == 0 && status >= http.StatusOK {
 		a.status = status
 		a.completeHeader()
@@ -53,6 +49,9 @@ func (a *answer) completeHeader() {
 		header.Set("Connection", "close")
 	}
 
+	if len(header["Content-Type"]) == 0 {
+		header["Content-Type"] = nil // or net/http would guess one, even HTML
+	}
 	if server.cfg.AccessLog != nil && a.in != nil && header[headerRequestID] == nil {
 		header.Set(headerRequestID, a.in.chooseRequestID())
 	}

@@ -241,7 +241,7 @@ func TestTheProxyTrustsAPrivateCAOnlyIfItIsTold(t *testing.T) {
 	token := "Bearer " + ownToken(s.createMachine("caller", object{}), "")
 	ca := s.writeFile(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: backend.Certificate().Raw})))
 
-	for file, want := range map[string]string{"": "backend_down", ca: "HTTP/2.0"} {
+	for file, want := range map[string]string{"": "backend_down", ca: "HTTP/1.1"} {
 		flags := map[string]string{"proxy-listen": "127.0.0.1:0", "allow-backend": backend.URL, "backend-cacert": file}
 		assert.Equal(t, want, s.getCurrent(s.runGateway(flags)["proxy_listen"].As(token), "/shop"))
 	}
