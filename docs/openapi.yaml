@@ -341,7 +341,6 @@ paths:
   /portal/{a}/{b}/{c}: {$ref: 'openapi/portal.yaml#/paths/~1portal~1{a}~1{b}~1{c}'}
   /portal/{a}/{b}/{c}/{d}: {$ref: 'openapi/portal.yaml#/paths/~1portal~1{a}~1{b}~1{c}~1{d}'}
   /portal/assets/{build}/{name}: {$ref: 'openapi/portal.yaml#/paths/~1portal~1assets~1{build}~1{name}'}
-  /portal/viewer: {$ref: 'openapi/portal.yaml#/paths/~1portal~1viewer'}
   /openapi.json: {$ref: 'openapi/portal.yaml#/paths/~1openapi.json'}
   /portal/login: {$ref: 'openapi/portal.yaml#/paths/~1portal~1login'}
   /portal/cli-login: {$ref: 'openapi/portal.yaml#/paths/~1portal~1cli-login'}

@@ -71,7 +71,7 @@ var readCosts = map[httpapi.Cost]string{
 		/requests /reset /saml/continue /saml/metadata /saml/slo /saml/sso /sign-up /sign-up/account
 
 		/ /openapi.json /portal /portal/assets/{build}/{name} /portal/callback /portal/cli-login /portal/login /portal/session
-		/portal/viewer /portal/{a} /portal/{a}/{b} /portal/{a}/{b}/{c} /portal/{a}/{b}/{c}/{d}`,
+		/portal/{a} /portal/{a}/{b} /portal/{a}/{b}/{c} /portal/{a}/{b}/{c}/{d}`,
 }
 
 // setCosts gives each route that reads its cost.

@@ -127,9 +127,12 @@ const (
 var (
 	notProse = lazyregexp.New("(?m)^ {0,3}#{1,6}( .*)?$|^.*\n[=-]{3,} *$|(?s:```.*?(```|\\z)|<!--.*?-->)|!\\[[^\\]]*\\]\\([^)]*\\)")
 	link     = lazyregexp.New(`\[([^\]]*)\](\((?:[^()]|\([^()]*\))*\)|\[[^\]]*\])`)
-	tag      = lazyregexp.New(`(?i)</?[a-z][a-z0-9]*(\s[^>]*)?/?>`)
 	marks    = lazyregexp.New("(?m)^ *([-*+]|>+) +|\\B\\*+\\b|\\b\\*+\\B|\\*\\*|\\b_+|_+\\b|`")
 	gap      = lazyregexp.New(`\n\s*\n`)
+
+	// tag matches the tags that format a text, as in the portal's markdown.tsx. Others, such as in List<Tweet>, are words.
+	tag = lazyregexp.New(`</?(a|b|big|blockquote|br|BR|center|code|d[dlt]|del|details|div|em|font|h[1-6r]|i|img|kbd|li|ol|p|P|pre|small|` +
+		`span|strong|su[bp]|summary|t[dhrt]|table|tbody|thead|u|ul)(\s[^<>]*)?/?>`)
 )
 
 // summaries holds the summaries by the hash of their text, because a list needs hundreds, and each takes up to half a millisecond.

@@ -19,6 +19,7 @@ func TestASummaryIsPlainText(t *testing.T) {
 	for description, want := range map[string]string{
 		"# Orders\n\n![logo](a.png)\n\nLists **all** _open_\r\n[orders](https://a.example/b_(c)).\n\nMore.": "Lists all open orders.",
 		"Orders\n======\n<p>Send `order_id` &amp; 2 * 3 < 7</p>":                                            "Send order_id & 2 * 3 < 7",
+		"Returns a List<Tweet>, or a `Map<K, V>`.":                                                          "Returns a List<Tweet>, or a Map<K, V>.",
 		"```\ncode\n```":         "",
 		strings.Repeat("ä", 300): strings.Repeat("ä", 199) + "…",
 	} {

@@ -121,19 +121,6 @@ paths:
             text/css: {schema: {type: string}}
             image/svg+xml: {schema: {type: string}}
         <<: *page-errors
-  /portal/viewer:
-    get:
-      operationId: portalViewer
-      tags: [Portal]
-      summary: Get the sandboxed frame in which the portal shows an API's document
-      x-keyraft-tenanted: false
-      security: []
-      responses:
-        '200':
-          description: The frame, which gets the document from the portal's page
-          content:
-            text/html: {schema: {type: string}}
-        <<: *page-errors
   /openapi.json:
     get:
       operationId: openapi

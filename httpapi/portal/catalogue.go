@@ -1,8 +1,6 @@
 package portal
 
 import (
-	"crypto/rand"
-	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -14,31 +12,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
-
-const viewerPage = `<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="x-dns-prefetch-control" content="off">
-<title>OpenAPI</title>
-<script type="module" nonce="%s" src="assets/%s/viewer.js"></script>
-</html>
-`
-
-// handleViewer serves the frame in which a renderer shows an API's document. An API developer has written that, so the frame has an
-// opaque origin, even if somebody opens it by itself, and can load nothing but its script. The portal's page sends it the document.
-func (p *Portal) handleViewer(c *fasthttp.RequestCtx, _ *state.View) error {
-	nonce := rand.Text()
-	h := &c.Response.Header
-	httpapi.SetPageHeaders(h)
-	h.Set(fasthttp.HeaderContentSecurityPolicy, "sandbox allow-scripts; default-src 'none'; script-src 'nonce-"+nonce+"'; "+
-		"style-src 'unsafe-inline'; img-src data:; form-action 'none'; frame-ancestors 'none'; base-uri 'none'")
-	httpapi.AllowFraming(h)
-
-	c.SetContentType("text/html; charset=utf-8")
-	c.SetBodyString(fmt.Sprintf(viewerPage, nonce, p.files.build()))
-	return nil
-}
 
 // findCallable returns the address of the API whose page in the catalogue is being loaded, if the user may try it there, or else "".
 func (p *Portal) findCallable(c *fasthttp.RequestCtx) string {

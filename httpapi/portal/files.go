@@ -128,7 +128,6 @@ func (p *Portal) handleAsset(c *fasthttp.RequestCtx, _ *state.View) error {
 	if !ok || httpapi.PathParam(c, "build") != p.files.build() {
 		return oauth.InvalidRequest.With("there is no such file").WithStatus(fasthttp.StatusNotFound)
 	}
-	c.Response.Header.Set(fasthttp.HeaderAccessControlAllowOrigin, "*") // the viewer has no origin
 	return f.serveFile(c, "public, max-age=31536000, immutable")
 }
 
@@ -152,7 +151,7 @@ func (p *Portal) handleIndex(c *fasthttp.RequestCtx, _ *state.View) error {
 	httpapi.SetPageHeaders(&c.Response.Header)
 	httpapi.IsolateWindow(&c.Response.Header)
 	c.Response.Header.Set("Content-Security-Policy",
-		"default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; frame-src 'self'; connect-src "+connects+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
+		"default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; connect-src "+connects+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
 	brand := p.Brand(c)
 	httpapi.AllowImages(&c.Response.Header, brand.LogoOrigin)
 

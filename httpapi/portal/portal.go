@@ -82,7 +82,6 @@ func (p *Portal) Routes() []httpapi.Route {
 
 	routes := []httpapi.Route{
 		{Method: "GET", Path: Path + "/assets/{build}/{name}", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleAsset},
-		{Method: "GET", Path: Path + "/viewer", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleViewer},
 		{Method: "GET", Path: "/openapi.json", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleOpenAPI},
 		route("GET", "/login", httpapi.Page, state.Linearizable, p.handleLogin),
 		route("GET", "/callback", httpapi.Page, state.Linearizable, p.handleCallback),

@@ -285,8 +285,6 @@ func (h *openAPISuite) checkPortal() {
 	h.check(apiCall{method: "GET", path: strings.Replace(asset, "index", "none", 1), status: 404})
 	h.check(apiCall{method: "GET", path: "/portal/assets/0123456789ab/index.js", status: 404}) // another build
 
-	h.check(apiCall{method: "GET", path: "/portal/viewer", status: 200})
-	h.check(apiCall{method: "GET", path: "/portal/viewer", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/openapi.json", status: 200})
 	h.check(apiCall{method: "GET", path: "/openapi.json", header: []string{"Content_Length", "1"}, status: 400})
 

@@ -38,9 +38,6 @@ func TestEveryPageOfTheServer(t *testing.T) {
 
 	for who, b := range map[string]*testbrowser.Browser{"a stranger": s.newBrowser(), "somebody": s.Browser} {
 		for _, r := range s.pageRoutes() {
-			if r.Path == viewerPath { // it is a frame, and has the next test
-				continue
-			}
 			for _, bad := range []string{"", "?ui_locales=en&ui_locales=de"} {
 				name := fmt.Sprintf("%s at %s %s%s", who, r.Method, r.Path, bad)
 				p := b.Open(t, r.Path+bad)
@@ -71,18 +68,6 @@ func TestEveryPageOfTheServer(t *testing.T) {
 			}
 		}
 	}
-}
-
-const viewerPath = "/portal/viewer"
-
-func TestFrameOfDocumentsHasNoOriginAndLoadsOnlyItsScript(t *testing.T) {
-	t.Parallel()
-	p := newFixture(t).Open(t, viewerPath)
-
-	assert.Regexp(t, `^sandbox allow-scripts; default-src 'none'; script-src 'nonce-\w{26}'; style-src 'unsafe-inline'; img-src data:; `+
-		`form-action 'none'; frame-ancestors 'self'; base-uri 'none'$`, p.Header.Get("Content-Security-Policy"))
-	assert.Equal(t, "SAMEORIGIN", p.Header.Get("X-Frame-Options"))
-	assert.Equal(t, "no-store", p.Header.Get("Cache-Control"))
 }
 
 // openRedirectTargets returns external URLs in the spellings that open redirect attacks use.

@@ -1,23 +1,10 @@
 import react from '@vitejs/plugin-react'
-import { readFileSync } from 'node:fs'
-import { defineConfig, type Plugin } from 'vite'
-
-// The renderer is a bundle itself, so the build's list of licenses lacks the packages inside it.
-const rendererLicenses: Plugin = {
-  name: 'renderer-licenses',
-  generateBundle() {
-    this.emitFile({
-      type: 'asset',
-      fileName: 'licenses-rapidoc.txt',
-      source: readFileSync('node_modules/rapidoc/dist/rapidoc-min.js.LICENSE.txt'),
-    })
-  },
-}
+import { defineConfig } from 'vite'
 
 // The built files are committed, so their names stay the same. The node serves them below a hash of the build, so that
 // browsers can keep them for ever. The base is the root's, which every tenant's portal shares.
 export default defineConfig({
-  plugins: [react(), rendererLicenses],
+  plugins: [react()],
   base: '/portal/',
   // Scripts and styles refer to each other by relative URLs, because the issuer may have a path. The node adds that path to index.html.
   experimental: { renderBuiltUrl: (_, { hostType }) => ({ relative: hostType !== 'html' }) },
@@ -29,7 +16,6 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     reportCompressedSize: false,
     rolldownOptions: {
-      input: { index: 'index.html', viewer: 'src/viewer/viewer.ts' },
       output: { entryFileNames: 'assets/[name].js', chunkFileNames: 'assets/[name].js', assetFileNames: 'assets/[name][extname]' },
     },
     license: { fileName: 'licenses.md' },
@@ -40,7 +26,7 @@ export default defineConfig({
     port: 5173,
     proxy: Object.fromEntries(
       [
-        '/portal/(session|login|callback|viewer|assets)',
+        '/portal/(session|login|callback|assets)',
         '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)',
       ].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763']),
     ),

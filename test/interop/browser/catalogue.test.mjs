@@ -50,11 +50,11 @@ test('catalogue', async (t) => {
     await bob.go('/catalogue', 'API catalogue')
     await bob.row('parcels').getByText('Tracks parcels & letters.').waitFor()
     await bob.link('Parcels')
-    const text = bob.main.locator('.markdown').first()
+    const text = bob.main.locator('.markdown').last()
     await text.getByRole('cell', { name: '4' }).waitFor()
     assert.equal(await text.locator('p').first().innerText(), 'Tracks parcels & letters. Guide Trap Logo')
     assert.deepEqual(await text.locator('a, img, script').evaluateAll((all) => all.map((e) => e.href)), ['https://docs.example/a'])
-    await bob.window.frameLocator('iframe').getByText('For the driver').waitFor()
+    await bob.main.getByText('For the driver').waitFor()
     const [download] = await Promise.all([bob.window.waitForEvent('download'), bob.button('Download the OpenAPI document')])
     assert.deepEqual(Object.keys(JSON.parse(readFileSync(await download.path(), 'utf8')).paths['/{id}']), ['get'])
   })
@@ -84,7 +84,7 @@ test('catalogue', async (t) => {
         await bob.field('Call with').selectOption({ label })
         const command = await copy(bob.main.getByRole('button', { name: /^Cop(y|ied): Command$/ }))
         const lastLine = async () => (await paste(t, command, { env: { ...env, PARAM_ID: '7' } }).output).split('\n').at(-1)
-        await becomes(lastLine, `reached /${place}/7?note=it's%20%24(id)`)
+        await becomes(lastLine, `reached /${place}/7?note=it%27s%20%24(id)`)
       }
     }
   })

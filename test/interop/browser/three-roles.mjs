@@ -12,6 +12,7 @@ import { becomes, runGateway } from './gateway.mjs'
 import { linkIn, mailWith } from './inbox.mjs'
 import { open } from './menu.mjs'
 import { signedIn, stranger } from './people.mjs'
+import { openOperation, viewerOf } from './published.mjs'
 
 const realm = `${process.env.KEYCLOAK_URL}/realms/keyraft`
 const tokenEndpoints = { resident: `${address}/oauth2/token`, corp: `${realm}/protocol/openid-connect/token` }
@@ -138,8 +139,8 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
     await enter(bob.window, bobs)
 
     await heading(bob.window, 'Train Travel API')
-    await bob.window.frameLocator('iframe').locator('.nav-bar-path').filter({ hasText: 'Get available train trips' }).click()
-    await bob.window.frameLocator('iframe').getByText('The ID of the origin station').first().waitFor()
+    await openOperation(bob, 'Get available train trips')
+    await viewerOf(bob).getByText('The ID of the origin station').first().waitFor()
     await bob.picture('roles-07-catalogue')
     await bob.button('Ask for access')
     await bob.field('Name').fill('Acme Shop')

@@ -141,11 +141,6 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
             {t('examples.variables')} <Code style={{ overflowWrap: 'anywhere' }}>{variables.join(' ')}</Code>
           </Text>
         )}
-        {o.body && (
-          <Text size="sm">
-            {t('catalogue.body_file')} <Code>body</Code>
-          </Text>
-        )}
         <Copyable key={code} label={t('catalogue.command')} value={code} />
       </Stack>
     </Section>

@@ -1,31 +1,14 @@
-import { useEffect, useEffectEvent, useRef, useState } from 'react'
-import { root } from '../api/client'
+import { Badge, Button, Code, Group, Paper, Stack, TextInput, Title } from '@mantine/core'
+import { useMemo, useRef, useState } from 'react'
 import { alternativesOf } from '../parts/catalogue'
-import { nameOf, type Operation } from '../parts/openapi'
+import { Boundary } from '../parts/failure'
+import { headline } from '../parts/markdown'
+import { nameOf, operationsIn, type Operation } from '../parts/openapi'
+import { Hint } from '../parts/parts'
+import { listOf, partOf, stringOf, type Part } from '../parts/schema'
 import { useText, type Text } from '../text/text'
-import type { FromViewer, ToViewer } from '../viewer/messages'
-
-const mostHeight = 50_000 // pixels
-
-/** colours names the portal's variables that the viewer gets. */
-const colours = {
-  page: '--mantine-color-body',
-  rule: '--line',
-  dimmed: '--mantine-color-dimmed',
-  link: '--mantine-color-anchor',
-  button: '--mantine-primary-color-filled',
-  'on-button': '--mantine-primary-color-contrast',
-}
-
-const readLooks = (): ToViewer => {
-  const style = getComputedStyle(document.documentElement)
-  const scheme = document.documentElement.dataset.mantineColorScheme === 'dark' ? 'dark' : 'light'
-  return {
-    kind: 'looks',
-    scheme,
-    colours: Object.fromEntries(Object.entries(colours).map(([name, variable]) => [name, style.getPropertyValue(variable)])),
-  }
-}
+import { Described } from './catalogue-operation'
+import { Fold, Prose, Shown } from './catalogue-schema'
 
 /** needsOf says who may call an operation. */
 const needsOf = (t: Text, o: Operation) => {
@@ -36,64 +19,85 @@ const needsOf = (t: Text, o: Operation) => {
   return [needs, o.users_only && t('apis.users_only'), o.method === '*' && t('catalogue.any_method')].filter(Boolean).join(' · ')
 }
 
-/**
- * Reference shows an OpenAPI document in a sandboxed frame. The frame gets the document and nothing of the session. It can ask the page
- * to open a link, or the dialog for an operation, but only the user can send a call.
- */
-export const Reference = ({
-  shown,
-  operations,
-  tried,
-  onTry,
-}: {
-  shown: object
-  operations: Operation[]
-  tried?: string
-  onTry?: (operation: string) => void
-}) => {
+/** entriesOf returns the operations and webhooks. A webhook has no rule, since nobody calls it here. */
+const entriesOf = (t: Text, document: Part, operations: Operation[]) => {
+  const entry = (method: string, target: string, operation: Part, rule?: Operation) => {
+    const tag = rule ? stringOf(listOf(operation.tags)[0]) : t('reference.webhooks')
+    const title = headline(stringOf(operation.summary) || stringOf(operation.description)) || target
+    return { id: `${rule ? '' : 'webhook '}${method} ${target}`, method, target, title, tag, operation, rule }
+  }
+  const listed = operations.filter((o) => o.described || o.target !== '/*')
+  return [
+    ...listed.map((o) => entry(o.method, o.target, o.described?.operation ?? { summary: o.summary }, o)),
+    ...operationsIn(document, document.webhooks).map((o) => entry(o.method, o.target, o.operation)),
+  ]
+}
+
+type Props = { document: Part; operations: Operation[]; tried?: string; onTry?: (operation: string) => void }
+
+/** Reference lists an API's operations, and shows one of them. React builds every element, so no text of the document becomes HTML. */
+export const Reference = ({ document, operations, tried, onTry }: Props) => {
   const t = useText()
-  const frame = useRef<HTMLIFrameElement>(null)
-  const [loads, setLoads] = useState(0)
-  const [first] = useState(tried)
-  const [height, setHeight] = useState(0)
-  const tell = (message: ToViewer) => frame.current?.contentWindow?.postMessage(message, '*') // it has no origin to name
+  const [chosen, choose] = useState(tried)
+  const [typed, setTyped] = useState('')
+  const article = useRef<HTMLDivElement>(null)
+  const entries = useMemo(() => entriesOf(t, document, operations), [t, document, operations])
+  const current = entries.find((one) => one.id === chosen) ?? entries.at(0)
+  if (!current) return null
 
-  useEffect(() => {
-    if (!loads) return undefined
-    tell(readLooks())
-    const observer = new MutationObserver(() => tell(readLooks()))
-    observer.observe(document.documentElement, { attributeFilter: ['data-mantine-color-scheme'] })
-    return () => observer.disconnect()
-  }, [loads])
-
-  const tryLabel = onTry && t('catalogue.try')
-  useEffect(() => {
-    const notes = Object.fromEntries(operations.map((o) => [nameOf(o), needsOf(t, o)]))
-    if (loads) tell({ kind: 'content', document: shown, notes, first, tryLabel, language: t.language })
-  }, [loads, shown, operations, first, tryLabel, t])
-
-  const hear = useEffectEvent(({ source, data }: MessageEvent<FromViewer | null>) => {
-    if (source !== frame.current?.contentWindow || !data) return
-    if (data.kind === 'height') setHeight(Math.min(Number(data.pixels) || 0, mostHeight))
-    if (navigator.userActivation?.isActive === false) return
-    if (data.kind === 'try') onTry?.(String(data.operation))
-    if (data.kind === 'open' && /^(https?:\/\/|mailto:)/i.test(String(data.url))) open(String(data.url), '_blank', 'noopener,noreferrer')
-  })
-  useEffect(() => {
-    const listener = (e: MessageEvent) => hear(e)
-    addEventListener('message', listener)
-    return () => removeEventListener('message', listener)
-  }, [])
-
+  const { rule } = current
+  const search = t('reference.search')
+  const found = entries.filter((one) => `${one.id} ${one.title} ${one.tag}`.toLowerCase().includes(typed.trim().toLowerCase()))
+  const about = partOf(listOf(document.tags).find((tag) => partOf(tag).name === current.tag)).description
+  const show = (id: string) => {
+    choose(id)
+    article.current!.focus({ preventScroll: true })
+    article.current!.scrollIntoView({ block: 'start' })
+  }
   return (
-    <iframe
-      ref={frame}
-      className="reference"
-      title={t('catalogue.reference')}
-      src={`${root}/portal/viewer`}
-      sandbox="allow-scripts"
-      style={{ height: height || undefined }}
-      onLoad={() => setLoads((n) => n + 1)}
-    />
+    <Paper withBorder component="section" className="reference" fz="sm" aria-label={t('catalogue.reference')}>
+      <nav aria-label={t('apis.operations')}>
+        <TextInput type="search" size="xs" aria-label={search} placeholder={search} onChange={(e) => setTyped(e.currentTarget.value)} />
+        {[...Map.groupBy(found, (one) => one.tag)].map(([tag, group]) => (
+          <div key={tag}>
+            {tag && (
+              <Title order={2} size="h6" mt="md" px="xs">
+                {tag}
+              </Title>
+            )}
+            {group.map((one) => (
+              <button key={one.id} type="button" aria-current={one === current} title={one.target} onClick={() => show(one.id)}>
+                <small>{one.method}</small> <span>{one.title}</span>
+              </button>
+            ))}
+          </div>
+        ))}
+      </nav>
+      <Stack component="article" gap="xs" p="lg" ref={article} tabIndex={-1} aria-label={current.title}>
+        <Group justify="space-between" gap="xs">
+          <Title order={2} size="h4">
+            {current.operation.summary ? current.title : current.target}{' '}
+            {Boolean(rule?.deprecated || current.operation.deprecated) && <Badge color="yellow">{t('reference.deprecated')}</Badge>}
+          </Title>
+          {rule && onTry && (
+            <Button size="xs" onClick={() => onTry(nameOf(rule))}>
+              {t('catalogue.try')}
+            </Button>
+          )}
+        </Group>
+        <Code mr="auto">{`${current.method} ${current.target}`}</Code>
+        {rule && <Hint>{needsOf(t, rule)}</Hint>}
+        <Shown value={document} key={current.id}>
+          <Boundary>
+            <Described operation={current.operation} />
+            {stringOf(about) && (
+              <Fold title={t('reference.about', { tag: current.tag })}>
+                <Prose of={about} />
+              </Fold>
+            )}
+          </Boundary>
+        </Shown>
+      </Stack>
+    </Paper>
   )
 }

@@ -1,26 +1,31 @@
 import { Alert, Badge, Button, Code, Divider, Group, NativeSelect, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useMutation, useQuery } from '@tanstack/react-query'
-import { useContext, useEffect, useRef, useState } from 'react'
+import { useContext, useEffect, useMemo, useReducer, useRef, useState } from 'react'
 import { call } from '../api/client'
 import { useAct } from '../parts/act'
 import { listOpenUsage } from '../parts/calls'
 import type { EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
+import { indent } from '../parts/json'
 import { builtIn } from '../parts/mapping'
+import { headline } from '../parts/markdown'
 import { WriteButton } from '../parts/offer'
-import { nameOf, type Operation, type Parameter } from '../parts/openapi'
-import { Copyable, Loading } from '../parts/parts'
-import { anyPath, firstToTry } from '../parts/request'
+import { nameOf, type Operation } from '../parts/openapi'
+import type { Parameter } from '../parts/parameters'
+import { Copyable, Loading, Small } from '../parts/parts'
+import { anyPath, commandOf, firstToTry, methodOf } from '../parts/request'
 import { useResultOf } from '../parts/result'
+import { stringOf } from '../parts/schema'
+import { buildCall, examplesOf, inputsOf, keyOf, rest, valueOf, type Values } from '../parts/serialize'
 import { SessionContext } from '../parts/session'
-import { exampleBody, fieldsOf, indent, keyOf, rest, sendTrial, urlOf, type Answer } from '../parts/trial'
+import { sendTrial, type Answer } from '../parts/trial'
 import { WaysIn } from '../parts/ways-in'
 import { count, moment, span, useText } from '../text/text'
 import { useOwnKeys } from './catalogue-call'
 import { createUsualKey } from './catalogue-subscribe'
 
-type Props = { api: EntryPage; shown?: object; operations: Operation[]; first: string; onAsk?: () => void; onClose: () => void }
+type Props = { api: EntryPage; operations: Operation[]; first: string; onAsk?: () => void; onClose: () => void }
 
 /** Try sends a call from the browser to the API's address, with a test token that no other API takes. */
 const Try = (props: Props) => {
@@ -46,7 +51,7 @@ export default Try
 /** Credential is a key of one of the user's applications. It has no ID if it must be created first. */
 type Credential = { application: { id: string; name: string; subscription?: { id: string } }; type: 'SANDBOX' | 'PRODUCTION'; key?: string }
 
-const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
+const WithKey = ({ api, operations: listed, first, onAsk }: Props) => {
   const t = useText()
   const own = useOwnKeys(api)
   const operations = listed.length ? listed : [anyPath]
@@ -64,8 +69,8 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
       })
       .toSorted((a, b) => Number(!a.key) - Number(!b.key)),
   )
-  const valueOf = (c: Credential) => `${c.application.id} ${c.type}`
-  const credential = credentials.find((c) => valueOf(c) === chosen) ?? credentials.at(0)
+  const idOf = (c: Credential) => `${c.application.id} ${c.type}`
+  const credential = credentials.find((c) => idOf(c) === chosen) ?? credentials.at(0)
   const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, [])
   const made = create.data
 
@@ -75,7 +80,7 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
       {operations.length > 1 && (
         <NativeSelect
           label={t('catalogue.operation')}
-          description={o.summary}
+          description={headline(o.summary ?? '')}
           data={[...new Set(operations.map(nameOf))]}
           value={nameOf(o)}
           onChange={(e) => chooseOperation(e.currentTarget.value)}
@@ -84,10 +89,10 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
       {credential && (
         <NativeSelect
           label={t('catalogue.with')}
-          value={valueOf(credential)}
+          value={idOf(credential)}
           onChange={(e) => choose(e.currentTarget.value)}
           description={t(`try.reaches.${credential.type}`)}
-          data={credentials.map((c) => ({ value: valueOf(c), label: `${c.application.name} · ${t(`catalogue.key.${c.type}`)}` }))}
+          data={credentials.map((c) => ({ value: idOf(c), label: `${c.application.name} · ${t(`catalogue.key.${c.type}`)}` }))}
         />
       )}
       {made?.consumer_secret && (
@@ -102,7 +107,7 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
       {o.users_only ? (
         <Text size="sm">{t('try.users_only')}</Text>
       ) : credential?.key || (o.public && !credential) ? (
-        <Request key={nameOf(o)} api={api} shown={shown} o={o} credential={credential} />
+        <Request key={nameOf(o)} api={api} o={o} credential={credential} />
       ) : (
         <>
           <Text size="sm">
@@ -125,47 +130,76 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
 
 const anyMethods = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE']
 
-const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object; o: Operation; credential?: Credential }) => {
+/** Input takes the value of a parameter, of a form's field, or of the whole body. */
+const Input = ({ of: p, value, onChange }: { of: Parameter; value: Values[string]; onChange: (value: Values[string]) => void }) => {
   const t = useText()
-  const fields = fieldsOf(o)
-  const [values, setValues] = useState(() => Object.fromEntries(fields.map((p) => [keyOf(p), p.example ?? ''])))
-  const [method, setMethod] = useState(o.method === '*' ? 'GET' : o.method)
-  const [text, setText] = useState(() => (o.body ? exampleBody(o.body, shown) : ''))
-  // Without a document, nothing says whether an operation takes a body.
-  const type = ['GET', 'HEAD'].includes(method) ? undefined : (o.body?.type ?? (o.parameters ? undefined : 'application/json'))
-  const url = urlOf(api.address!, o, values)
+  const label = p.in === 'body' ? [t('try.body'), p.type && `(${p.type})`].join(' ').trim() : p.name === rest ? t('try.rest') : p.name
+  const form = (p.kind === 'list' || p.kind === 'object') && t(`try.as.${p.kind}`)
+  const common = { label, required: p.required, description: p.in !== 'body' && [t(`try.in.${p.in}`), form].filter(Boolean).join(', ') }
+  if (p.kind === 'file' || p.kind === 'files')
+    return (
+      <TextInput
+        {...common}
+        type="file"
+        multiple={p.kind === 'files'}
+        classNames={{ input: 'file' }}
+        onChange={(e) => onChange([...e.currentTarget.files!])}
+      />
+    )
+
+  const text = stringOf(value)
+  const typed = {
+    ...common,
+    value: text,
+    spellCheck: false,
+    onChange: (e: { currentTarget: { value: string } }) => onChange(e.currentTarget.value),
+  }
+  if (p.in === 'body') return <Textarea {...typed} autosize minRows={3} maxRows={12} classNames={{ input: 'code' }} />
+  return <TextInput {...typed} autoComplete="off" error={valueOf(p, text) === undefined && t('rules.not_json')} />
+}
+
+const Request = ({ api, o, credential }: { api: EntryPage; o: Operation; credential?: Credential }) => {
+  const t = useText()
+  const [method, setMethod] = useState(methodOf(o))
+  const takes = useMemo(() => inputsOf(o, method), [o, method])
+  const [examples] = useState(() => examplesOf(o, takes))
+  const [values, setValues] = useState(examples)
+  const request = buildCall(api.address!, o.target, method, takes, values)
+  const isUnread = takes.parameters.some((p) => valueOf(p, stringOf(values[keyOf(p)])) === undefined)
 
   const send = useMutation({
     mutationFn: async () => {
-      const headers = fields.filter((p) => p.in === 'header' && values[keyOf(p)]).map((p): [string, string] => [p.name, values[keyOf(p)]])
+      const headers = [...request!.headers]
       if (credential?.key) {
         const path = { id: credential.application.id, key: credential.key }
         const token = await call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { api: api.name } })
         headers.push(['Authorization', `Bearer ${token.access_token}`])
       }
-      return sendTrial({ method, url: url!, headers, body: type && text ? { type, text } : undefined }).catch(() => null)
+      return sendTrial({ ...request!, headers }).catch(() => null)
     },
   })
-  useResultOf(send, credential?.key, method, values, text)
+  const [edits, countEdit] = useReducer((n: number) => n + 1, 0) // files cannot be compared as text
+  useResultOf(send, credential?.key, method, edits)
 
+  const input = (p: Parameter) => (
+    <Input
+      key={keyOf(p)}
+      of={p}
+      value={values[keyOf(p)]}
+      onChange={(value) => {
+        setValues({ ...values, [keyOf(p)]: value })
+        countEdit()
+      }}
+    />
+  )
   const inputs = (of: Parameter[]) =>
     of.length > 0 && (
       <SimpleGrid cols={{ base: 1, sm: 2 }} verticalSpacing="xs">
-        {of.map((p) => (
-          <TextInput
-            key={keyOf(p)}
-            label={p.name === rest ? t('try.rest') : p.name}
-            description={t(`try.in.${p.in as 'path'}`)}
-            required={p.required}
-            autoComplete="off"
-            spellCheck={false}
-            value={values[keyOf(p)]}
-            onChange={(e) => setValues({ ...values, [keyOf(p)]: e.currentTarget.value })}
-          />
-        ))}
+        {of.map(input)}
       </SimpleGrid>
     )
-  const isUsual = (p: Parameter) => p.required || p.in === 'path' || p.example !== undefined
+  const fields = takes.parameters.filter((p) => p.in !== 'body')
+  const isUsual = (p: Parameter) => p.required || p.in === 'path' || p.in === 'form' || examples[keyOf(p)] !== undefined
   const others = fields.filter((p) => !isUsual(p))
   return (
     <form
@@ -185,32 +219,33 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
             {inputs(others)}
           </details>
         )}
-        {type && (
-          <Textarea
-            label={`${t('try.body')} (${type})`}
-            autosize
-            minRows={3}
-            maxRows={12}
-            spellCheck={false}
-            classNames={{ input: 'code' }}
-            value={text}
-            onChange={(e) => setText(e.currentTarget.value)}
-          />
-        )}
+        {takes.parameters.filter((p) => p.in === 'body').map(input)}
         <Group justify="flex-end" align="center" gap="xs">
-          {url ? (
+          {request ? (
             <Code flex="1 1 16rem" p="xs" style={{ overflowWrap: 'anywhere' }}>
-              {method} {url.replaceAll('%7B', '{').replaceAll('%7D', '}')}
+              {method} {request.url.replace(/^[^?]*/, (path) => path.replace(/%7[BD]/g, decodeURIComponent))}
             </Code>
           ) : (
-            <Text size="sm" role="alert">
-              {t('try.outside')}
-            </Text>
+            !isUnread && (
+              <Text size="sm" role="alert">
+                {t('try.outside')}
+              </Text>
+            )
           )}
-          <Button type="submit" disabled={!url}>
+          <Button type="submit" disabled={!request}>
             {t(send.isPending ? 'try.sending' : 'try.send')}
           </Button>
         </Group>
+        {request && (
+          <details className="more">
+            <summary>{t('try.command')}</summary>
+            <Copyable
+              label={t('catalogue.command')}
+              value={commandOf(request, o.public ? undefined : '"Authorization: Bearer ${TOKEN:?}"')}
+            />
+            <Small>{t('try.command_help')}</Small>
+          </details>
+        )}
         <Failure error={send.error} />
         {send.data === null && (
           <Alert color="red" variant="light" role="alert">

@@ -242,11 +242,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
       )}
       <DeprecationNotice of={api} />
       <Failure error={loading.error} />
-      {loading.isLoading ? (
-        <div className="reference" role="status" aria-label={t('common.loading')} />
-      ) : (
-        document && <Reference shown={document} operations={operations} tried={tried ?? undefined} onTry={onTry} />
-      )}
+      {loading.isLoading ? <Loading /> : <Reference document={document} operations={operations} tried={tried ?? undefined} onTry={onTry} />}
       {api.kind === 'mcp' && api.operations.length > 0 && (
         <Section title={t('apis.operations')} intro={t('catalogue.all_scopes')}>
           <Rows
@@ -314,7 +310,6 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
         <Suspense>
           <Try
             api={api}
-            shown={document}
             operations={operations}
             first={tried}
             onClose={stopTrying}

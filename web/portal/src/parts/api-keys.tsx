@@ -279,11 +279,6 @@ const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
           {t('examples.variables')} <Code>{variables.join(' ')}</Code>
         </Text>
       )}
-      {operation.body && (
-        <Text size="sm">
-          {t('catalogue.body_file')} <Code>body</Code>
-        </Text>
-      )}
     </Once>
   )
 }

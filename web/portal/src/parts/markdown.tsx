@@ -25,8 +25,13 @@ const decode = (text: string) =>
     name ? (Object.hasOwn(entities, name) ? entities[name] : all) : String.fromCodePoint(decimal ? Number(decimal) : parseInt(hex!, 16)),
   )
 
+// These tags format a text. Others, such as in List<Tweet> or Bearer <token>, are words. apis/applications has this list too.
+const formatting =
+  /<\/?(a|b|big|blockquote|br|BR|center|code|d[dlt]|del|details|div|em|font|h[1-6r]|i|img|kbd|li|ol|p|P|pre|small|span|strong|su[bp]|summary|t[dhrt]|table|tbody|thead|u|ul)(\s[^<>]*)?\/?>/g
+
 /** withoutTags keeps the words of a piece of HTML. */
-const withoutTags = (html: string) => decode(html.replace(/<(script|style)\b[^]*?<\/\1>|<!--[^]*?-->/gi, '').replace(/<[^<>]*>/g, ' '))
+const withoutTags = (html: string, gap: string) =>
+  decode(html.replace(/<(script|style)\b[^]*?<\/\1>|<!--[^]*?-->/gi, '').replace(formatting, gap))
 
 /** OutsideLink opens a web page or a mail. For any other address, it shows only its text. */
 export const OutsideLink = ({ to, children }: { to: string; children: ReactNode }) =>
@@ -98,7 +103,7 @@ const renderOne = (token: MarkedToken): ReactNode => {
     case 'br':
       return <br />
     case 'html':
-      return token.block ? <p>{withoutTags(token.text)}</p> : /^<br\b/i.test(token.text) && <br />
+      return token.block ? <p>{withoutTags(token.text, ' ')}</p> : /^<br\b/i.test(token.text) ? <br /> : withoutTags(token.text, '')
     case 'text':
       return token.tokens ? render(token.tokens) : decode(token.text)
     case 'escape':
@@ -108,7 +113,7 @@ const renderOne = (token: MarkedToken): ReactNode => {
   }
 }
 
-/** Markdown shows a text in CommonMark, with tables. It leaves out HTML tags and images. */
+/** Markdown shows a text in CommonMark, with tables. It leaves out HTML's formatting, and images. */
 export const Markdown = ({ text }: { text: string }) => {
   const shown = useMemo(() => {
     try {
@@ -119,3 +124,24 @@ export const Markdown = ({ text }: { text: string }) => {
   }, [text])
   return <div className="markdown">{shown}</div>
 }
+
+const longestHeadline = 120 // characters
+
+const wordsOf = (token: Token): string => {
+  if ('tokens' in token && token.tokens) return token.tokens.map(wordsOf).join('')
+  if (token.type === 'html') return withoutTags(token.raw, ' ')
+  return token.type === 'codespan' ? token.text : decode('text' in token ? token.text : ' ')
+}
+
+/** headline returns the first line of a text in Markdown as plain text, cut to fit a list. */
+export const headline = (text: string) => {
+  const line = text
+    .trim()
+    .split('\n', 1)[0]
+    .replace(/^#+\s+/, '')
+  const words = Lexer.lexInline(line.slice(0, 1000)).map(wordsOf).join('').trim()
+  return words.length > longestHeadline ? `${words.slice(0, longestHeadline - 1)}…` : words
+}
+
+/** afterHeadline returns what a text says beyond its headline. */
+export const afterHeadline = (text: string) => (headline(text).endsWith('…') ? text : text.trim().replace(/^.*/, ''))
