@@ -1,1 +1,1 @@
-import{Jr as e,ni as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
+import{Yr as e,ri as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
