@@ -338,6 +338,9 @@ func (x *apiImport) planAPI() error {
 	x.report.countOperations(body.Operations)
 	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
 	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)
+	if note := x.document.FindEncodedSlashes(); note != nil && !body.EncodedSlashes {
+		x.report.Notes = append(x.report.Notes, *note)
+	}
 
 	if x.old != nil {
 		before.refs = x.old.GetKeyManagers()

@@ -166,7 +166,12 @@ func (d *document) takeDefinition(from *apiimport.Result) {
 		operations = append(operations, formatOperation(o))
 	}
 	d.spec["operations"] = operations
-	for _, note := range from.Notes {
+
+	notes := from.Notes
+	if note := from.FindEncodedSlashes(); note != nil && d.spec["encoded_slashes"] != true {
+		notes = append(notes, *note)
+	}
+	for _, note := range notes {
 		d.notes = append(d.notes, fmt.Sprintf("in its document, %s: %s", formatPath(note.Place), formatPath(note.Detail)))
 	}
 }

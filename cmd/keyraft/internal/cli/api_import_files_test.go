@@ -41,3 +41,17 @@ func TestADocumentInSeveralFilesIsImportedAndApplied(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(dir, "common.yaml")))
 	assert.Contains(t, runAt(t, node, 2, "api", "import", document), `line 1, in paths/rows.yaml $ref: the file "common.yaml" cannot be read`)
 }
+
+func TestAnImportAdvisesEncodedSlashesUntilTheyAreSet(t *testing.T) {
+	t.Parallel()
+	node, dir := apitest.StartDev(t), t.TempDir()
+	document := filepath.Join(dir, "openapi.yaml")
+	writeTestFile(t, document, "openapi: 3.0.3\ninfo: {title: Tags}\npaths: {'/{name}': {get: {parameters: [{in: path, example: a/b}]}}}")
+
+	assert.Contains(t, runAt(t, node, 0, "api", "import", document, "--yes"), "--encoded-slashes")
+	runAt(t, node, 0, "api", "update", "tags", "--encoded-slashes", "--yes")
+	assert.NotContains(t, runAt(t, node, 0, "api", "import", document, "--yes"), "--encoded-slashes")
+
+	writeTestFile(t, filepath.Join(dir, "api.yaml"), "kind: API\nname: applied\nspec: {openapi: openapi.yaml, context: /applied}")
+	assert.Contains(t, runAt(t, node, 0, "apply", "-f", dir, "--yes"), "set encoded_slashes")
+}
