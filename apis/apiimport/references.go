@@ -90,11 +90,13 @@ func (d *reader) resolveReferences(files *fileSet) {
 
 // isPublished reports whether the catalogue's copy has the place.
 func isPublished(steps []string) bool {
-	at, isKept := inRoot, true
+	at := inRoot
 	for _, step := range steps {
-		if at, isKept = at.enter(step); !isKept {
+		inner, isKept := at.enter(step)
+		if !isKept {
 			return false
 		}
+		at = inner
 	}
 	return true
 }
