@@ -222,3 +222,17 @@ test('an admin token that may only read is made, and listed as such', async (t) 
   await ada.row('auditor').getByText('May only read').waitFor({ state: 'attached' })
   assert.equal((await api('GET', '/admin-tokens')).items.find((token) => token.name === 'auditor').read_only, true)
 })
+
+test('the form of an API turns encoded slashes and Origin on and off', async (t) => {
+  await api('POST', '/apis', { name: 'lake', context: '/lake', backend: 'https://lake.example' })
+  const ada = await operator(t)
+  await ada.go('/apis/lake?tab=settings', 'lake')
+  await ada.main.locator('details').evaluateAll((all) => all.forEach((folded) => (folded.open = true)))
+  for (const isOn of [true, false]) {
+    for (const name of ['Allow encoded slashes', 'Pass on the header Origin']) await ada.toggle(name).setChecked(isOn)
+    await Promise.all([patched(ada.window), ada.button('Save')])
+    await ada.window.locator('form[aria-busy=true]').waitFor({ state: 'detached' })
+    const { encoded_slashes = false, keep_origin = false } = await api('GET', '/apis/lake')
+    assert.deepEqual([encoded_slashes, keep_origin], [isOn, isOn])
+  }
+})

@@ -61,17 +61,24 @@ export const AddressFields = ({ backend, sandbox }: { backend: TextInputProps; s
   )
 }
 
-type Forwarding = Pick<components['schemas']['API'], 'keep_host' | 'backend_timeout' | 'pass_identity' | 'pass_preflights'>
+type Forwarding = Pick<
+  components['schemas']['API'],
+  'keep_host' | 'keep_origin' | 'encoded_slashes' | 'backend_timeout' | 'pass_identity' | 'pass_preflights'
+>
 
 /** forwardingOf returns the values of ForwardingFields, and forwardingBody their members of a request. */
 export const forwardingOf = (api: Forwarding = {}) => ({
   keep_host: api.keep_host ?? false,
+  keep_origin: api.keep_origin ?? false,
+  encoded_slashes: api.encoded_slashes ?? false,
   pass_identity: api.pass_identity ?? false,
   pass_preflights: api.pass_preflights ?? false,
   backend_timeout: String(api.backend_timeout ?? ''),
 })
 export const forwardingBody = (v: ReturnType<typeof forwardingOf>) => ({
   keep_host: v.keep_host || undefined,
+  keep_origin: v.keep_origin || undefined,
+  encoded_slashes: v.encoded_slashes || undefined,
   pass_identity: v.pass_identity || undefined,
   pass_preflights: v.pass_preflights || undefined,
   backend_timeout: v.backend_timeout ? numberOf(v.backend_timeout) : undefined,
@@ -89,6 +96,8 @@ export const ForwardingFields = <T extends ReturnType<typeof forwardingOf>>({ fo
         {...form.pick('backend_timeout')}
       />
       <Switch label={t('apis.keep_host')} description={t('apis.keep_host_help')} {...form.flag('keep_host')} />
+      <Switch label={t('apis.keep_origin')} description={t('apis.keep_origin_help')} {...form.flag('keep_origin')} />
+      <Switch label={t('apis.encoded_slashes')} description={t('apis.encoded_slashes_help')} {...form.flag('encoded_slashes')} />
       <Switch label={t('apis.pass_identity')} description={t('apis.pass_identity_help')} {...form.flag('pass_identity')} />
       <Switch label={t('apis.pass_preflights')} description={t('apis.pass_preflights_help')} {...form.flag('pass_preflights')} />
     </>

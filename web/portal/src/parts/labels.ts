@@ -14,6 +14,8 @@ const ofAPIs: Partial<Record<string, Key>> = {
   sandbox: 'subs.sandbox',
   succeeds: 'apis.succeeds',
   keep_host: 'apis.keep_host',
+  keep_origin: 'apis.keep_origin',
+  encoded_slashes: 'apis.encoded_slashes',
   pass_identity: 'apis.pass_identity',
   pass_preflights: 'apis.pass_preflights',
   open_to: 'subs.open_to',

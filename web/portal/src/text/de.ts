@@ -512,6 +512,11 @@ export const de: Record<Key, string> = {
   'apis.backend_url_help': 'Dorthin sendet das Gateway Anfragen. Ein Pfad darin ersetzt den Kontext.',
   'apis.sandbox_backend': 'Adresse der Sandbox',
   'apis.sandbox_backend_help': 'Dorthin sendet es die von Sandbox-Schlüsseln. Ohne sie lehnt es diese ab.',
+  'apis.keep_origin': 'Den Header Origin weitergeben',
+  'apis.keep_origin_help': 'Für ein Backend, das ihn verlangt, etwa Django Channels. Tragen Sie dort dieselben Origins ein.',
+  'apis.encoded_slashes': 'Kodierte Schrägstriche in Pfadparametern erlauben',
+  'apis.encoded_slashes_help':
+    'Nur wenn das Backend und jeder Proxy davor einen Pfad zuerst an den Schrägstrichen teilt und dann jedes Segment einmal dekodiert.',
   'apis.backend_timeout': 'Zeitlimit',
   'apis.backend_timeout_help': 'So lange darf das Backend brauchen, bis seine Antwort beginnt. Ein Stream darf länger dauern.',
   'apis.keep_host': 'Host-Header des Aufrufers beibehalten',

@@ -503,6 +503,11 @@ export const en = {
   'apis.backend_url_help': 'Where the gateway sends requests. A path in it replaces the context.',
   'apis.sandbox_backend': 'Sandbox backend',
   'apis.sandbox_backend_help': 'Where it sends those of sandbox keys. Without one, it refuses them.',
+  'apis.keep_origin': 'Pass on the header Origin',
+  'apis.keep_origin_help': 'For a backend that demands it, such as Django Channels. List the same origins there.',
+  'apis.encoded_slashes': 'Allow encoded slashes in path parameters',
+  'apis.encoded_slashes_help':
+    'Only if the backend, and each proxy before it, splits a path at its slashes first, and then decodes each segment once.',
   'apis.backend_timeout': 'Timeout',
   'apis.backend_timeout_help': 'How long the backend may take to begin its answer. A stream may last longer.',
   'apis.keep_host': 'Keep the caller’s Host header',
