@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -30,7 +31,7 @@ const (
 // ReadFunc returns the text of a file by its path below a document's folder, with slashes.
 type ReadFunc func(name string) ([]byte, error)
 
-// ReadBelow reads the files below a folder, and follows no link out of it.
+// ReadBelow reads the files below a folder, and follows no link out of it or to a hidden place.
 func ReadBelow(folder string) ReadFunc {
 	return func(name string) ([]byte, error) {
 		root, err := os.OpenRoot(folder)
@@ -38,8 +39,37 @@ func ReadBelow(folder string) ReadFunc {
 			return nil, err
 		}
 		defer func() { _ = root.Close() }() // only read
+
+		if _, err := root.Stat(name); err != nil {
+			return nil, err
+		}
+		if !IsInside(folder, filepath.Join(folder, filepath.FromSlash(name))) {
+			return nil, errors.New("it leads to a hidden file or folder; rename that, or " + adviceToBundle)
+		}
 		return ReadFrom(root.FS())(name)
 	}
+}
+
+// IsInside reports whether a file lies below a folder, after links, and not in a hidden place such as .git.
+func IsInside(folder, file string) bool {
+	folder, errFolder := resolveLinks(folder)
+	file, errFile := resolveLinks(file)
+	below, err := filepath.Rel(folder, file)
+	if errors.Join(errFolder, errFile, err) != nil || !filepath.IsLocal(below) {
+		return false
+	}
+
+	// Kubernetes keeps the files of a ConfigMap in a folder whose name begins with two dots.
+	isHidden := func(name string) bool { return strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "..") }
+	return !slices.ContainsFunc(strings.Split(below, string(filepath.Separator)), isHidden)
+}
+
+func resolveLinks(name string) (string, error) {
+	name, err := filepath.Abs(name)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(name)
 }
 
 // ReadFrom reads the files of an archive.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/textfile"
@@ -123,27 +124,13 @@ func (d *document) readTextFile(name string) (string, error) {
 	}
 
 	// A plan shows the text, so the author of a pull request could otherwise print the pipeline's secrets.
-	if !isInside(d.root, path) && !hasOnlyCertificates(data) {
+	if !apiimport.IsInside(d.root, path) && !hasOnlyCertificates(data) {
 		return "", errors.New("it is hidden or outside the folder, and such a file may hold only certificates; move it into the folder")
 	}
 	if len(bytes.TrimSpace(data)) == 0 {
 		return "", errors.New("it is empty; remove the member for the default")
 	}
 	return strings.ReplaceAll(string(data), "\r\n", "\n"), nil
-}
-
-// isInside reports whether path lies below the folder root, after links, and not in a hidden place such as .git.
-func isInside(root, path string) bool {
-	root, errRoot := resolvePath(root)
-	path, errPath := resolvePath(path)
-	below, err := filepath.Rel(root, path)
-	if errors.Join(errRoot, errPath, err) != nil || !filepath.IsLocal(below) {
-		return false
-	}
-
-	// Kubernetes keeps the files of a ConfigMap in a folder whose name begins with two dots.
-	isHidden := func(name string) bool { return strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "..") }
-	return !slices.ContainsFunc(strings.Split(below, string(filepath.Separator)), isHidden)
 }
 
 func resolvePath(path string) (string, error) {
