@@ -1,7 +1,6 @@
 package apiimport
 
 import (
-	"cmp"
 	"encoding/json/v2"
 	"errors"
 	"fmt"
@@ -40,11 +39,12 @@ func ReadBelow(folder string) ReadFunc {
 		}
 		defer func() { _ = root.Close() }() // only read
 
-		if _, err := root.Stat(name); err != nil {
+		file := filepath.Join(folder, filepath.FromSlash(name))
+		if _, err := os.Stat(file); err != nil {
 			return nil, err
 		}
-		if !IsInside(folder, filepath.Join(folder, filepath.FromSlash(name))) {
-			return nil, errors.New("it leads to a hidden file or folder; rename that, or " + adviceToBundle)
+		if !IsInside(folder, file) {
+			return nil, errors.New("it leads to a hidden place or out of the document's folder; put a copy in its place, or " + adviceToBundle)
 		}
 		return ReadFrom(root.FS())(name)
 	}
@@ -182,7 +182,7 @@ func readDocument(document string) *reader {
 
 	r.resolveReferences(newFileSet(name, document, r.root.node, func(name string) ([]byte, error) {
 		if attached[name] == nil {
-			return nil, errors.New("it was not sent, and only the command line reads the files beside a document")
+			return nil, errors.New("only the command line reads the files beside a document; import with it, or " + adviceToBundle)
 		}
 		return []byte(attached[name].Value), nil
 	}))
@@ -243,7 +243,10 @@ func (s *fileSet) open(name string) *file {
 		if inner, ok := errors.AsType[*fs.PathError](err); ok {
 			err = inner.Err
 		}
-		f.err = fmt.Errorf("the file %.200q cannot be read (%w); put it below the document's folder, or %s", name, err, adviceToBundle)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = errors.New("there is no such file; add it, or correct the reference")
+		}
+		f.err = fmt.Errorf("the file %.200q cannot be read: %w", name, err)
 	}
 	s.byName[name] = f
 	return f
@@ -274,6 +277,9 @@ func (s *fileSet) load(f *file) error {
 	if r.err != nil {
 		return r.err
 	}
-	f.root = cmp.Or(r.root.node, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"})
+	if r.root.node == nil {
+		return errors.New("it is empty; fill it, or remove the reference")
+	}
+	f.root = r.root.node
 	return nil
 }

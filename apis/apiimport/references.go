@@ -269,11 +269,16 @@ func (r *resolver) rewriteReference(node *yaml.Node, ref string, in *file, at ro
 	}
 
 	t := r.find(in, ref)
-	if err := r.follow(t).err; err != nil {
-		return r.broken(node, in, at, err)
+	end := r.follow(t)
+	if end.err != nil {
+		return r.broken(node, in, at, end.err)
+	}
+	if end.file != r.files.main && !at.admits(end.node) {
+		return r.broken(node, in, at, fmt.Errorf("this needs an object, which the file %.200q does not have at that place; "+
+			"correct the file or the reference", end.file.name))
 	}
 	if r.mergesSiblings && at.kind != ofSchema && r.sectionOf(at.kind) != nil && hasForbiddenSibling(node) {
-		return r.inline(node, r.follow(t), at)
+		return r.inline(node, end, at)
 	}
 	if !r.canStay(t, at) && (at.isMany || r.sectionOf(at.kind) == nil || r.isHome[node]) {
 		return r.inline(node, t, at)

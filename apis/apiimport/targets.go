@@ -123,11 +123,16 @@ func (f *finder) search(from *file, ref string) target {
 	f.files.mainIsNamed = f.files.mainIsNamed || address != "" && in == f.files.main
 
 	missing := target{err: errNoTarget}
-	if in != f.files.main {
-		missing.err = fmt.Errorf("the file %.200q has nothing at %.200q", name, "#"+fragment)
-	}
 	if plain, err := url.PathUnescape(fragment); err == nil {
 		fragment = plain
+	}
+	switch {
+	case in == f.files.main:
+	case strings.Contains(fragment, "/"):
+		missing.err = fmt.Errorf("the file %.200q has nothing at %.200q", name, "#"+fragment)
+	default:
+		missing.err = fmt.Errorf("%.200q is no pointer into the file %.200q, and anchors in other files are not looked up; "+
+			"write a pointer such as #/$defs/Name, or %s", "#"+fragment, name, adviceToBundle)
 	}
 	if fragment == "" && in == f.files.main {
 		return missing
@@ -204,6 +209,17 @@ var (
 		if then else unevaluatedItems unevaluatedProperties contentSchema`)
 	objectMaps = strings.Fields("content encoding securitySchemes securityDefinitions scopes variables mediaTypes")
 )
+
+// admits reports whether a node can stand in a place. Only scalars are judged.
+func (r role) admits(node *yaml.Node) bool {
+	switch {
+	case node.Kind != yaml.ScalarNode, r == role{}, r == role{kind: ofMapping}:
+		return true
+	case r == role{kind: ofSchema}:
+		return node.ShortTag() == "!!bool"
+	}
+	return false
+}
 
 // enter returns the role of a member, and whether references in it count.
 func (r role) enter(name string) (inner role, counts bool) {
