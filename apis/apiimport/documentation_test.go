@@ -190,3 +190,12 @@ securityDefinitions:
 		assert.Contains(t, got, `"authorizationUrl":"https://id.example/authorize","tokenUrl":"https://id.example/token"`)
 	}
 }
+
+func TestUnquotedVersionsAndTitlesAreServedAsStrings(t *testing.T) {
+	t.Parallel()
+	const paths = "\npaths: {/a: {get: {}}}"
+	assert.Contains(t, download(t, "openapi: 3.0\ninfo: {title: 2048, version: 1.10}"+paths, ""),
+		`{"openapi":"3.0","info":{"title":"2048","version":"1.10"}`)
+	assert.Contains(t, download(t, "swagger: 2.0\ninfo: {title: true, version: 1.0}"+paths, ""),
+		`{"swagger":"2.0","info":{"title":"true","version":"1.0"}`)
+}

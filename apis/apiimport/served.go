@@ -45,6 +45,9 @@ func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("resolve the document's references: %w", err)
 	}
+	root = quoteMembers(root, "openapi", "swagger").edit("info", func(info jsonObject) jsonObject {
+		return quoteMembers(info, "title", "version")
+	})
 	filter.isSwagger = root.get("openapi") == nil
 
 	download := slices.Clone(root)
@@ -67,6 +70,16 @@ func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 		return nil, fmt.Errorf("write the document: %w", err)
 	}
 	return packed.Bytes(), nil
+}
+
+// quoteMembers makes strings of members that YAML has read as numbers or booleans, such as version: 1.10.
+func quoteMembers(o jsonObject, names ...string) jsonObject {
+	for i, m := range o {
+		if kind := m.value.Kind(); slices.Contains(names, m.name) && (kind == '0' || kind == 't' || kind == 'f') {
+			o[i] = newMember(m.name, string(m.value))
+		}
+	}
+	return o
 }
 
 // describeServer returns the members of a document's root that name its server.
