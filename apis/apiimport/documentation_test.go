@@ -121,8 +121,13 @@ paths:
 		match.Operation{Method: "*", Path: "/files/private", Closed: true},
 		match.Operation{Method: "DELETE", Path: "/alias"},
 	)
-	assert.Equal(t, `{"openapi":"3.2.0","paths":{"/z/{id}":{"summary":"Kept","get":{},"additionalOperations":{"COPY":{}}},`+
-		`"/files/{path+}":{"get":{}},"/alias":{"summary":"Kept","delete":{},"additionalOperations":{}}},"servers":[{"url":"/base"}]}`, got)
+	assert.Equal(t, `{"openapi":"3.2.0","paths":{"/z/{id}":{"summary":"Kept","get":{"security":[{"oauth":["read"]}]},`+
+		`"additionalOperations":{"COPY":{}}},`+
+		`"/files/{path+}":{"get":{}},"/alias":{"summary":"Kept","delete":{},"additionalOperations":{}}},`+
+		`"components":{"securitySchemes":{"oauth":{"type":"oauth2","flows":{`+
+		`"clientCredentials":{"tokenUrl":"https://id.example/token","scopes":{"read":""}},`+
+		`"authorizationCode":{"authorizationUrl":"https://id.example/authorize","tokenUrl":"https://id.example/token",`+
+		`"scopes":{"read":""}}}}}},"servers":[{"url":"/base"}]}`, got)
 }
 
 func TestADocumentThatIsTooLargeImportsWithoutItsDownload(t *testing.T) {

@@ -31,7 +31,8 @@ type TokenServer struct {
 
 // PrepareDownload returns Documentation.Document as developers get it, in JSON and compressed with gzip. Its only server is the API's
 // address, or else its context, and its security schemes lead to the API's token server. It lacks the operations that gateways refuse to
-// everybody, with what only they use, and has all others. It fails only if stored is damaged, or expands beyond maxResolved.
+// everybody, with what only they use, and has all others, with the security that gateways apply. It fails only if stored is damaged, or
+// expands beyond maxResolved.
 func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 	text, err := Unpack(stored)
 	if err != nil {
@@ -58,6 +59,9 @@ func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 	}
 	download = dropLeftovers(root, download)
 	download = filter.addUndescribed(download, api.Operations)
+	if download, err = filter.alignSecurity(download, api.Operations); err != nil {
+		return nil, err
+	}
 	download = redirectSchemes(download, api.TokenServer)
 	download = append(download, describeServer(!filter.isSwagger, cmp.Or(api.Address, api.Context, "/"))...)
 
