@@ -44,7 +44,7 @@ func ReadBelow(folder string) ReadFunc {
 			return nil, err
 		}
 		if !IsInside(folder, file) {
-			return nil, errors.New("it leads to a hidden place or out of the document's folder; put a copy in its place, or " + adviceToBundle)
+			return nil, errors.New("it leads to a hidden place or out of the document's folder; put a copy there, or " + adviceToBundle)
 		}
 		return ReadFrom(root.FS())(name)
 	}

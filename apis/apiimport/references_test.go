@@ -119,7 +119,7 @@ func TestAReferenceThatCannotBeReadFailsTheImport(t *testing.T) {
 		filepath.Join(outer, "outside.yaml"): `outside.yaml" is outside`,
 		"https://a.example/row.json":         `"https://a.example/row.json" is outside`,
 		"up.yaml":                            `"../outside.yaml" is outside`,
-		"link.yaml":                          `the file "link.yaml" cannot be read: it leads to a hidden place or out of the document's folder`,
+		"link.yaml":                          `"link.yaml" cannot be read: it leads to a hidden place or out of the document's folder`,
 		"none.yaml":                          `the file "none.yaml" cannot be read`,
 		".env":                               `the file ".env" is hidden`,
 		"latin.yaml":                         "line 1 is not UTF-8",
