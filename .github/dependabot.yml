@@ -24,5 +24,5 @@ updates:
     schedule: {interval: monthly}
 
   - package-ecosystem: github-actions
-    directory: /
+    directories: [/, /.github/actions/setup]
     schedule: {interval: monthly}

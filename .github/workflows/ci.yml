@@ -25,11 +25,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests look for the tags of releases
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: ./.github/actions/setup
         with:
-          go-version: "1.27"
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 26
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          suites: merge
       - run: .ci/run

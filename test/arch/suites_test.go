@@ -1,8 +1,10 @@
 package arch
 
 import (
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,6 +46,30 @@ func TestEverySuiteBelongsToATier(t *testing.T) {
 	for _, suite := range inTiers {
 		assert.NotEmpty(t, commands[suite], "a tier of .ci/run lists %s, but there is no such suite", suite)
 	}
+}
+
+func TestWorkflowsRunEverySuiteThatNeedsNoPerson(t *testing.T) {
+	manual, _ := readSuites(t)
+	script, err := os.ReadFile("../../.ci/run")
+	require.NoError(t, err)
+
+	for _, run := range []struct{ tier, workflow, step string }{
+		{"first", "ci", "- run: .ci/run\n"},
+		{"merge", "ci", "- run: .ci/run\n"},
+		{"slow", "nightly", "tier: slow\n"},
+		{"long", "weekly", "tier: long\n"},
+	} {
+		workflow, err := os.ReadFile("../../.github/workflows/" + run.workflow + ".yml")
+		require.NoError(t, err)
+		assert.Contains(t, string(workflow), run.step)
+
+		members := regexp.MustCompile(`(?m)^tier_` + run.tier + `=\((.*)\)$`).FindSubmatch(script)
+		require.NotNil(t, members, run.tier)
+		for suite := range strings.FieldsSeq(string(members[1])) {
+			delete(manual, suite)
+		}
+	}
+	assert.Equal(t, []string{"conformance", "hydra"}, slices.Sorted(maps.Keys(manual)))
 }
 
 // TestEveryJoinedTestIsRun keeps a test from leaving "make test" for a suite that would never find it.
