@@ -18,7 +18,7 @@ func ServerExample() string {
 
 // GatewayExample returns a commented YAML file with every setting of the reference gateway.
 func GatewayExample() string {
-	return renderExample(gatewaySchema(), "# Configuration of the reference gateway: keyraft gateway --config THIS_FILE\n", map[string]string{
+	return renderExample(gatewaySchema(), "# Configuration of a gateway: keyraft gateway --config THIS_FILE\n", map[string]string{
 		"nodes":           `["https://node1.example.com:9443", "https://node2.example.com:9443"]`,
 		"credential_file": "/etc/keyraft/gateway.credential",
 		"cache_file":      "/var/lib/keyraft-gateway/revocations",

@@ -18,8 +18,8 @@ import (
 func newGatewayCommand(io console, dial dialer, d deps) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gateway",
-		Short: "Run the reference gateway, or register gateways",
-		Long: `Run the reference gateway. GET /validate checks the token of a request and returns 204, 401,
+		Short: "Run a gateway, or register gateways",
+		Long: `Run a gateway. GET /validate checks the token of a request and returns 204, 401,
 403 or 503, for nginx, Traefik, Caddy, HAProxy and APISIX. Envoy and Istio use the listeners
 --ext-authz-listen and --ext-authz-grpc-listen. With --proxy-listen and --backend, the gateway
 is itself the reverse proxy of an API or an MCP server. It receives revocations automatically.
