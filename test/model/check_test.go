@@ -133,9 +133,12 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 
 	if c.exchangeable {
 		got := s.as("prober").Send("POST", "/oauth2/token", form(exchangeOf(c, "read")...))
-		// The token has been accepted then, but it is for an API to which the prober does not subscribe.
-		lacksSubscription := got.Field("error") == "invalid_scope" && strings.Contains(got.Body, "the subscription to")
-		compare("an exchange", got.Status == 200 || lacksSubscription, got.Body)
+		if want == works && w.needsSubscription(c) {
+			compare("an exchange, up to the check of its scope", got.Field("error") == "invalid_scope", got.Body)
+		} else {
+			// A token that has ended must not get as far as its scope.
+			compare("an exchange", got.Status == 200 || want == refused && got.Field("error") == "invalid_scope", got.Body)
+		}
 	}
 
 	switch c.kind {
@@ -180,6 +183,19 @@ func (c *credential) noteRefresh(got apitest.Response) (pays bool) {
 
 func hasPay(got apitest.Response) bool {
 	return slices.Contains(strings.Fields(got.Field("scope")), "pay")
+}
+
+// needsSubscription reports whether a token has an audience none of whose APIs is open. The prober, who subscribes to nothing,
+// cannot get the scope read for that.
+func (w *world) needsSubscription(c *credential) bool {
+	if c.kind != accessToken {
+		return false
+	}
+	audiences := apitest.ToJSON(w.sites[c.tenant].as("prober").Send("POST", "/oauth2/introspect", form("token", c.text)).JSON["aud"])
+	return slices.ContainsFunc(w.apisOf(c.tenant), func(a *api) bool {
+		isOpen := slices.ContainsFunc(w.apis, func(other *api) bool { return a.sharesAudienceWith(other) && other.policy == open })
+		return a.audience != "" && strings.Contains(audiences, `"`+a.audience+`"`) && !isOpen
+	})
 }
 
 func exchangeOf(c *credential, scope string) []string {
