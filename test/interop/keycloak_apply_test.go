@@ -49,7 +49,7 @@ func (r *keycloakRealm) testFolder(t *testing.T) {
 	run(apply + " --update-secrets")
 	run("keyraft application key create Shop --key-manager keycloak")
 
-	exported := run("keyraft export --kind KeyManager")
+	exported := run("keyraft export --kind KeyManager 2>/dev/null") // without the notes
 	assert.NotContains(t, exported, "/protocol/openid-connect")
 	assert.Less(t, strings.Count(exported, "\n"), 30, exported)
 }

@@ -188,7 +188,12 @@ func checkListFlag(e *applyEnv, command, flag, first, second string) {
 	update := func(flags string) map[string]any {
 		record := e.object(command + " " + flags)
 		delete(record, "known_secrets") // it tells of a group that has left
-		delete(record, "warnings")      // they may tell of this very write, such as who has lost a plan
+
+		// This warning tells of the write, and not of the record.
+		warnings, _ := record["warnings"].([]any)
+		record["warnings"] = slices.DeleteFunc(append([]any{}, warnings...), func(warning any) bool {
+			return strings.HasPrefix(warning.(string), "plans: subscribers who had ")
+		})
 		return record
 	}
 	withFirst := update("--" + flag + " " + first)
