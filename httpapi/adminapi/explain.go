@@ -201,6 +201,9 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if q.API != "" && q.api == nil {
 		return q.explainRefusal(gateway.UnknownAPI), nil
 	}
+	if len(q.Token) > verify.MaxSize {
+		return q.explainRefusal(gateway.Malformed).withDetail("it is too large; a token may have %d bytes", verify.MaxSize), nil
+	}
 	if r.isAPIKey(q.Token) {
 		return a.explainAPIKey(r, q)
 	}
@@ -361,7 +364,7 @@ func (q *explainQuery) repeatsContext() bool {
 
 func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {
 	q.manager = q.rules.Manager(r.tenant, match.Resident)
-	if verdict := q.rules.CheckAccess(q.manager, q.api); verdict != match.Allowed {
+	if verdict := q.rules.CheckAccess(q.manager, nil); verdict != match.Allowed {
 		return q.explainRefusal(gateway.Reason(verdict)), nil
 	}
 	s, err := a.Introspector.SubjectOf(r.view, q.Token)
@@ -371,6 +374,10 @@ func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {
 	if s == nil || s.Tenant != r.tenant {
 		q.manager = nil
 		return q.explainRefusal(gateway.Inactive).withDetail("it is unknown, expired or revoked, or its client is disabled"), nil
+	}
+
+	if verdict := q.rules.CheckAccess(q.manager, q.api); verdict != match.Allowed {
+		return q.explainRefusal(gateway.Reason(verdict)), nil
 	}
 	return q.checkAPIRules(r.view, s.Claims, s.Bound), nil
 }
