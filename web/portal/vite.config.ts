@@ -25,10 +25,9 @@ export default defineConfig({
   server: {
     port: 5173,
     proxy: Object.fromEntries(
-      [
-        '/portal/(session|login|callback|assets)',
-        '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)',
-      ].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763']),
+      ['/portal/(session|login|callback|assets)', '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)'].map(
+        (path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763'],
+      ),
     ),
   },
 })

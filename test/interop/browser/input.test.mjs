@@ -38,10 +38,25 @@ test('an edit stays with its row or line, whatever a colleague does to the list'
   assert.deepEqual(merge(base, mine, [row('/secret'), row('/b')]), [row('/secret'), ...mine])
   assert.deepEqual(merge(base, mine, [row('/b'), row('/c'), row('/a', { scopes: 'x' })]), [row('/a', { public: true, scopes: 'x' }), row('/c'), row('/b')])
   assert.deepEqual(merge(base, mine, [row('/a')]), [mine[0]])
+  assert.deepEqual(merge(mine, [row('/a2', { public: true }), row('/b')], base), [row('/a2'), row('/b')])
 
-  assert.equal(merge('repo = a', 'repo = a\nenv = prod', 'repo = b\nref = main'), 'repo = b\nref = main\nenv = prod')
-  assert.equal(merge('a.example\nb.example', 'a.example\nb.example\nc.example', 'b.example'), 'b.example\nc.example')
-  assert.equal(merge('{\n"a": 1\n}', '{\n"a": 2\n}', '{\n"a": 3\n}'), '{\n"a": 2\n}')
+  const claims = (...texts) => merge(...texts, 'bound_claims')
+  assert.equal(claims('repo = a', 'repo = a\nenv = prod', 'repo = b\nref = main'), 'repo = b\nref = main\nenv = prod')
+  assert.equal(claims('', 'env = prod', 'ref = main'), 'ref = main\nenv = prod')
+  assert.deepEqual(merge({ hosts: 'a\nb' }, { hosts: 'a\nb\nc' }, { hosts: 'b' }), { hosts: 'b\nc' })
+  assert.equal(merge('{\n"a": 1\n}', '{\n"a": 2\n}', '{\n"a": 3\n}', 'attributes'), '{\n"a": 2\n}')
+})
+
+test('a file that is not UTF-8 is refused, unless its mark says UTF-16', async (t) => {
+  const ada = await operator(t)
+  const document = 'openapi: 3.0.3\ninfo: {title: Shop, version: "1", description: Müller}\npaths: {/a: {get: {responses: {}}}}\n'
+  const choose = (buffer) => ada.main.locator('input[type=file]').setInputFiles({ name: `${buffer.length}.yaml`, mimeType: 'text/yaml', buffer })
+  await ada.go('/apis', 'APIs')
+  await ada.window.getByText('Import a document').click()
+  await choose(Buffer.from(document, 'latin1'))
+  await told(ada.window, 'is not UTF-8')
+  await choose(Buffer.from(`\ufeff${document}`, 'utf16le'))
+  await ada.main.getByText('This API is new.').waitFor()
 })
 
 test('input survives the save of another tab, and leaving it asks first', async (t) => {

@@ -1,1 +1,1 @@
-import{Yr as e,ri as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
+import{Xr as e,ii as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};

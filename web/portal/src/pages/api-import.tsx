@@ -9,6 +9,7 @@ import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Rows } from '../parts/listing'
 import { idOf } from '../parts/mapping'
+import { textOf } from '../parts/parse'
 import { Page, Section } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Form, Submit } from '../parts/submit'
@@ -52,7 +53,7 @@ export const APIImport = () => {
       owner,
       backend: form.values.backend.trim() || undefined,
       schemes: Object.fromEntries(form.values.schemes.map(schemeOf)),
-      document: await source.text(),
+      document: await textOf(source),
     }
     return { file: source, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])

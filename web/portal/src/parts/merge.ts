@@ -17,8 +17,23 @@ const naming = ['method', 'path', 'remote', 'field', 'issuer', 'name']
 
 const nameOf = (row: unknown) => JSON.stringify(isObject(row) && naming.some((n) => n in row) ? naming.map((n) => row[n]) : row)
 
+const namingOf = (row: Record<string, unknown>) => Object.fromEntries(naming.filter((n) => n in row).map((n) => [n, row[n]]))
+
+/** renamer returns a function that gives a row the name that I have given it. A renamed row keeps its place and all else. */
+const renamer = (base: unknown[], mine: unknown[]) => {
+  const [before, after] = [base, mine].map((list) => new Set(list.map(nameOf)))
+  const renamed = new Map<string, object>()
+  for (const [i, row] of mine.entries()) {
+    const old = base[i]
+    if (!isObject(row) || !isObject(old) || before.has(nameOf(row)) || after.has(nameOf(old))) continue
+    if (isSame({ ...old, ...namingOf(row) }, row)) renamed.set(nameOf(old), namingOf(row))
+  }
+  return (row: unknown) => (isObject(row) ? { ...row, ...renamed.get(nameOf(row)) } : row)
+}
+
 /** mergeRows makes one row of each that both have edited. Of the others, the list loses and gains those of both. */
-const mergeRows = (base: unknown[], mine: unknown[], theirs: unknown[]) => {
+const mergeRows = (stored: unknown[], mine: unknown[], changed: unknown[]) => {
+  const [base, theirs] = [stored, changed].map((list) => list.map(renamer(stored, mine)))
   const named = [base, mine, theirs].map((list) => Map.groupBy(list, nameOf))
   const versionsOf = (row: unknown) => {
     const found = named.map((rows) => rows.get(nameOf(row)) ?? [])
@@ -34,24 +49,20 @@ const mergeRows = (base: unknown[], mine: unknown[], theirs: unknown[]) => {
   return list
 }
 
-/** isLines tells a text with an entry on each line from a document, such as PEM or JSON, whose lines mean nothing alone. */
-const isLines = (texts: unknown[]): texts is string[] =>
-  texts.every((text) => typeof text === 'string' && !/^\s*(-----|[<{[])/.test(text)) && texts.some((text) => String(text).includes('\n'))
+/** The texts that have an entry on each line. In others, such as PEM or JSON, a line means nothing alone. */
+const lineLists = ['bound_claims', 'claim_mapping', 'claim_mappings', 'client_id_metadata_documents', 'client_mapping', 'hosts', 'urls']
 
-const rowsOf = (text: string) => (text ? text.split('\n') : []).map((line) => ({ name: line.split('=')[0].trim(), line }))
+const rowsOf = (text: unknown) => (text ? String(text).split('\n') : []).map((line) => ({ name: line.split('=')[0].trim(), line }))
 
-/** merge joins two changes of `base`. Where both have set one value, `mine` stays. */
-export const merge = <T>(base: T, mine: T, theirs: T): T => {
+/** merge joins two changes of `base`, which is the member `name`. Where both have set one value, `mine` stays. */
+export const merge = <T>(base: T, mine: T, theirs: T, name = ''): T => {
   if (isSame(base, mine)) return theirs
   if (isSame(base, theirs)) return mine
   if (isObject(base) && isObject(mine) && isObject(theirs))
-    return Object.fromEntries(Object.keys({ ...theirs, ...mine }).map((n) => [n, merge(base[n], mine[n], theirs[n])])) as T
+    return Object.fromEntries(Object.keys({ ...theirs, ...mine }).map((n) => [n, merge(base[n], mine[n], theirs[n], n)])) as T
   if (Array.isArray(base) && Array.isArray(mine) && Array.isArray(theirs)) return mergeRows(base, mine, theirs) as T
+  if (typeof mine !== 'string' || !lineLists.includes(name)) return mine
 
-  const texts: unknown[] = [base, mine, theirs]
-  if (!isLines(texts)) return mine
-  const [before, own, other] = texts.map(rowsOf)
-  return merge(before, own, other)
-    .map((row) => row.line)
-    .join('\n') as T
+  const rows = merge(rowsOf(base), rowsOf(mine), rowsOf(theirs))
+  return rows.map((row) => row.line).join('\n') as T
 }

@@ -39,6 +39,17 @@ export const wholeOf = (field: string, typed: string, takesZero = false) => {
   return number
 }
 
+/** textOf reads a file as the command line does: it follows a byte order mark, and refuses what is not text. */
+export const textOf = async (file: File) => {
+  const bytes = new Uint8Array(await file.arrayBuffer())
+  const marks: Record<string, string> = { '255,254': 'utf-16le', '254,255': 'utf-16be' }
+  try {
+    return new TextDecoder(marks[bytes.subarray(0, 2).join()], { fatal: true }).decode(bytes)
+  } catch {
+    throw new Unparsed('', 'parse.not_text', file.name)
+  }
+}
+
 /** jsonOf parses the JSON of a field. */
 export const jsonOf = <T>(field: string, text: string) => {
   try {

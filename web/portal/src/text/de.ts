@@ -127,6 +127,7 @@ export const de: Record<Key, string> = {
   'login.returned': 'Sie sind angemeldet. Schließen Sie diesen Tab, und beenden Sie Ihre Änderung im anderen.',
   'parse.whole': 'Geben Sie statt „{text}“ eine ganze Zahl ein, die nicht negativ ist.',
   'parse.zero': '0 ist hier nicht möglich. Geben Sie eine andere Zahl ein, oder lassen Sie das Feld leer.',
+  'parse.not_text': 'Die Datei {text} ist nicht in UTF-8. Speichern Sie sie als UTF-8, und wählen Sie sie erneut.',
   'parse.pair': 'Schreiben Sie „{text}“ als Name = Wert.',
   'common.ago': 'vor {time}',
   'common.never': 'nie',

@@ -122,6 +122,7 @@ export const en = {
   'login.returned': 'You are signed in. Close this tab, and finish your change in the other one.',
   'parse.whole': 'Enter a whole number that is not negative, instead of “{text}”.',
   'parse.zero': '0 is not possible here. Enter another number, or leave the field empty.',
+  'parse.not_text': 'The file {text} is not UTF-8. Save it as UTF-8, and choose it again.',
   'parse.pair': 'Write “{text}” as name = value.',
   'common.ago': '{time} ago',
   'common.never': 'never',
