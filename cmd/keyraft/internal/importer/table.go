@@ -23,6 +23,9 @@ const (
 	MaxColumns = 200
 )
 
+// ErrNotText is the RowErr of a row whose cells are in their places, but not all of them UTF-8.
+var ErrNotText = errors.New("it is not UTF-8; save the file as UTF-8")
+
 // Table reads a database export in CSV or in the tab-separated format of "mysql --batch", also after a spreadsheet has saved it.
 // It remembers which columns were read.
 type Table struct {
@@ -53,6 +56,10 @@ func (t *Table) Next() bool {
 		hasContent := slices.ContainsFunc(t.row, func(cell string) bool { return strings.TrimSpace(cell) != "" })
 		if t.RowErr == nil && (!hasContent || slices.Equal(t.row, t.header)) { // exports that were joined repeat their header
 			continue
+		}
+		if t.isHeader() {
+			t.Err = fmt.Errorf("line %d begins another table, whose columns differ; import each table from a file of its own", t.Line)
+			return false
 		}
 		if t.RowErr == nil {
 			t.RowErr = t.checkRow()
@@ -91,7 +98,7 @@ func (t *Table) checkRow() error {
 		return csv.ErrFieldCount
 	}
 	if slices.ContainsFunc(t.row, func(cell string) bool { return !utf8.ValidString(cell) }) {
-		return errors.New("it is not UTF-8; save the file as UTF-8")
+		return ErrNotText
 	}
 
 	for i, name := range t.names {

@@ -37,6 +37,9 @@ func (t *Table) ReadHeader(required ...string) error {
 	if bytes.IndexByte(head, '\n') < 0 && bytes.Count(bytes.TrimSpace(head), []byte("\r")) > 0 {
 		return errors.New("its lines end in CR alone, as on an old Macintosh; save it as CSV in UTF-8")
 	}
+	if bytes.HasPrefix(head, []byte("PK\x03\x04")) {
+		return errors.New("it is a workbook or a ZIP file; save the sheet as CSV in UTF-8")
+	}
 
 	at := findHeader(head, required)
 	line, _, _ := bytes.Cut(head[at.offset:], []byte("\n"))
@@ -92,6 +95,17 @@ func findHeader(head []byte, required []string) headerPlace {
 		at.above++
 	}
 	return best
+}
+
+// isHeader reports whether most cells of the current row, and at least two, are names of columns.
+func (t *Table) isHeader() bool {
+	names := 0
+	for _, cell := range t.row {
+		if key := columnKey(cell); key != "" && t.HasColumn(key) {
+			names++
+		}
+	}
+	return names >= 2 && 2*names > len(t.row)
 }
 
 // nameColumns takes the current row for the header.

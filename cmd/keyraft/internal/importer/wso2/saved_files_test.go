@@ -56,7 +56,7 @@ func TestACellThatCannotBeReadRefusesItsUser(t *testing.T) {
 	bobAgain := "bob," + wso2Digest + "," + wso2Salt + ",-1234,Stone,false\n"
 	for cause, text := range map[string]string{
 		"ACCOUNT_DISABLED is neither true nor false": replaceInUsers("true", "gesperrt") + bobAgain,
-		"not UTF-8":                  replaceInUsers("Stone", "St\xf6ne"),
+		"not UTF-8":                  replaceInUsers("Stone", "St\xf6ne") + bobAgain,
 		"UM_USER_PASSWORD is #NAME?": replaceInUsers("bob,"+wso2Digest, "bob,#NAME?"),
 	} {
 		rows, err := readUsers(t, "Title\n"+text)
@@ -74,6 +74,8 @@ func TestAFileThatCannotBeReadNamesTheCause(t *testing.T) {
 		"CR alone":                replaceInUsers("\n", "\r"),
 		"no column UM_SALT_VALUE": replaceInUsers("UM_SALT_VALUE", "SALT"),
 		"no row has the names":    strings.SplitAfterN(cleanUsers, "\n", 2)[1],
+		"a workbook":              "PK\x03\x04\xff",
+		"line 4 begins another":   cleanUsers + replaceInUsers("FAMILY_NAME,ACCOUNT_DISABLED", "ACCOUNT_DISABLED,FAMILY_NAME"),
 		"NUL byte":                strings.Join(strings.Split(cleanUsers, ""), "\x00"),
 	} {
 		_, err := readUsers(t, text)

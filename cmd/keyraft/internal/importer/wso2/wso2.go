@@ -7,6 +7,7 @@ import (
 	"crypto/sha512"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,11 +59,11 @@ func convertRows(t *importer.Table, tenantColumn string, convert func() *importe
 	tenant, first := "", true
 	for t.Next() {
 		r := &importer.Row{}
-		if t.RowErr == nil {
+		if t.RowErr == nil || errors.Is(t.RowErr, importer.ErrNotText) { // the name may be readable
 			r = convert()
 		}
 		if t.RowErr != nil { // also for one of its cells
-			r = &importer.Row{Line: t.Line, Name: r.Name}
+			r = &importer.Row{Line: t.Line, Name: strings.ToValidUTF8(r.Name, "?")}
 			r.MarkRefused("the row can't be read: %v", t.RowErr)
 			emit(r)
 			continue
