@@ -33,7 +33,7 @@ func (c checker) expandShortForms(declared *schema, v any, path string) any {
 			return c.parseDate(v, s, path)
 		}
 		chosen, _ := c.choose(s, v)
-		return matchKeyword(v, collectTexts(c.resolve(chosen).Enum, nil))
+		return matchKeyword(v, append(collectTexts(c.resolve(chosen).Enum, nil), usualKeywords(path)...))
 	case []any:
 		chosen, _ := c.choose(s, v)
 		for i, item := range v {
@@ -52,6 +52,22 @@ func (c checker) expandShortForms(declared *schema, v any, path string) any {
 		}
 	}
 	return v
+}
+
+var (
+	methodPath    = lazyregexp.New(`\boperations\[\d+\]\.method$`)
+	grantTypePath = lazyregexp.New(`\bgrant_types\[\d+\]$`)
+)
+
+// usualKeywords returns the keywords of a member that takes other values too, so that its schema cannot list them.
+func usualKeywords(path string) []string {
+	switch {
+	case methodPath.MatchString(path):
+		return []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}
+	case grantTypePath.MatchString(path):
+		return []string{"authorization_code", "client_credentials", "refresh_token", "password", "implicit"}
+	}
+	return nil
 }
 
 // takesOnlyText reports whether a member can be a text, and cannot be an object that happens to have the member file.
