@@ -1,7 +1,9 @@
 package model
 
 import (
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
@@ -26,7 +28,7 @@ func (w *world) leaveInBin(kind, name, id string) (isPurged, hasWaited bool) {
 	purge := w.do
 	if w.now() > expiresAt-leeway { // the node may have been first
 		purge = w.attempt
-	} else if !w.oneIn(4) {
+	} else if !w.oneIn(4) || w.countInBin(id) > 1 { // the ID alone then names no entry
 		return false, hasWaited
 	}
 	w.tellChange("an administrator purges %s", name)
@@ -35,6 +37,10 @@ func (w *world) leaveInBin(kind, name, id string) (isPurged, hasWaited bool) {
 		w.fail(name+" comes back after its purge", "%s", got.Body)
 	}
 	return true, hasWaited
+}
+
+func (w *world) countInBin(id string) int {
+	return strings.Count(w.here().admin.Send("GET", "/admin/v1/bin?search="+url.QueryEscape(id), nil).Body, `"id":"`+id+`"`)
 }
 
 func (w *world) binUser() {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -133,7 +134,7 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 
 	if c.exchangeable {
 		got := s.as("prober").Send("POST", "/oauth2/token", form(exchangeOf(c, "read")...))
-		if want == works && w.needsSubscription(c) {
+		if want == works && w.losesReadInExchange(c) {
 			compare("an exchange, up to the check of its scope", got.Field("error") == "invalid_scope", got.Body)
 		} else {
 			// A token that has ended must not get as far as its scope.
@@ -185,16 +186,19 @@ func hasPay(got apitest.Response) bool {
 	return slices.Contains(strings.Fields(got.Field("scope")), "pay")
 }
 
-// needsSubscription reports whether a token has an audience none of whose APIs is open. The prober, who subscribes to nothing,
-// cannot get the scope read for that.
-func (w *world) needsSubscription(c *credential) bool {
+// losesReadInExchange reports whether a token has an audience at which no subscription gives the scope read. The prober has
+// none of its own, so only that of the token's first client counts.
+func (w *world) losesReadInExchange(c *credential) bool {
 	if c.kind != accessToken {
 		return false
 	}
+	exchanged := &credential{client: &client{name: "prober", tenant: c.tenant}, root: cmp.Or(c.root, c.client)}
 	audiences := apitest.ToJSON(w.sites[c.tenant].as("prober").Send("POST", "/oauth2/introspect", form("token", c.text)).JSON["aud"])
 	return slices.ContainsFunc(w.apisOf(c.tenant), func(a *api) bool {
-		isOpen := slices.ContainsFunc(w.apis, func(other *api) bool { return a.sharesAudienceWith(other) && other.policy == open })
-		return a.audience != "" && strings.Contains(audiences, `"`+a.audience+`"`) && !isOpen
+		isSandbox, holders := a.holdersOf(exchanged)
+		givesRead := func(h holder) bool { return a.find(h).covers(isSandbox) && !a.find(h).lacksRead }
+		keepsRead := a.policy == open || slices.ContainsFunc(holders, givesRead) || w.givesReadFor(a, exchanged)
+		return a.audience != "" && strings.Contains(audiences, `"`+a.audience+`"`) && !keepsRead
 	})
 }
 
