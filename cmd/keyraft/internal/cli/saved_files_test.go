@@ -26,9 +26,13 @@ func TestEveryDoorReadsAFileAsWindowsSavesIt(t *testing.T) {
 	save("secret", e.env["SHOP_BACKEND_SECRET"])
 	files := save("a.yaml", joinDocuments(
 		`{kind: client, name: till, spec: {client_name: "${NAME}", access_token_format: JWT, client_secret: {file: secret}}}`,
+		`{kind: Client, name: job, spec: {grant_types: [Client_Credentials]}}`,
+		`{kind: API, name: new, spec: {operations: [{method: get, path: /a}]}}`,
 		`{kind: API, name: old, spec: {deprecated: true, sunset_at: 2100-01-01}}`))
 	e.run(0, "apply", token, "-f", files, "--var-file", save("vars", `export NAME="Müller" # hers`))
 	expectFields(t, e.Client, "clients/till", "Müller")
+	expectFields(t, e.Client, "clients/job", `["client_credentials"]`)
+	expectFields(t, e.Client, "apis/new", `"method":"GET"`)
 	expectFields(t, e.Client, "apis/old", `"sunset_at":4102444800`)
 	assert.Equal(t, 200, e.requestToken("till", e.env["SHOP_BACKEND_SECRET"]))
 
