@@ -56,6 +56,8 @@ const document = {
       schema: { required: ['photo'], properties: { photo: file, note: { example: '@a.txt;"x"' }, tags: { ...list, example: ['a', 'b'] }, meta: { example: { n: long, s: 'a"b' } } } },
       encoding: { photo: { contentType: 'image/png' }, meta: { contentType: 'application/json' } },
     }),
+    '/name': posts('application/json', { schema: { type: 'string' }, example: '123' }),
+    '/user/{device}': { delete: { tags: ['Users'], summary: 'Forget *.key and __id__', parameters: [inPath('device', { type: 'string' }, '.')] } },
     '/bytes': posts('application/octet-stream', {}),
   },
   webhooks: { hatched: { post: { summary: 'An egg has hatched', requestBody: { content: { 'application/json': { schema: ref('Money') } } } } } },
@@ -146,6 +148,13 @@ test('the page of an API', async (t) => {
     await bob.dialog.getByText('"id": 1234567890123456789, "amount": 10.10').waitFor()
   })
 
+  await t.test('a summary keeps its characters, and a dot in the path sends nothing', async () => {
+    await bob.window.goto(`${process.env.KEYRAFT_ADDR}/portal/catalogue?${new URLSearchParams({ api: 'birds', try: 'DELETE /user/{device}' })}`)
+    await bob.dialog.getByText('Forget *.key and __id__').waitFor()
+    await bob.dialog.getByText('would lead to another address').waitFor()
+    assert.ok(await bob.dialog.getByRole('button', { name: 'Send' }).isDisabled())
+  })
+
   const files = { 'a.txt': 'not this one', 'my "bird".txt': 'feathers' }
   const [, [name, content]] = Object.entries(files)
   // assertSent sends a call from the dialog, by the dialog's command, and by the page's.
@@ -178,6 +187,7 @@ test('the page of an API', async (t) => {
   }))
 
   await t.test('a body keeps its digits', async () => {
+    await assertSent('birds', 'POST /name', { url: '/name', type: 'application/json', body: '"123"' })
     await assertSent('birds', 'POST /json', { url: '/json', type: 'application/json', body: '{\n  "id": 1234567890123456789,\n  "amount": 10.10\n}' })
     await assertSent('birds', 'POST /xml', { url: '/xml', type: 'application/xml', body: '<Money>\n  <id>1234567890123456789</id>\n  <amount>10.10</amount>\n</Money>\n' })
   })

@@ -1,7 +1,7 @@
 import { Code, Title } from '@mantine/core'
 import { use } from 'react'
 import { textOf } from '../parts/json'
-import { afterHeadline, headline, OutsideLink } from '../parts/markdown'
+import { afterTitle, headline, OutsideLink } from '../parts/markdown'
 import { operationsIn } from '../parts/openapi'
 import { parametersOf, requestBodyOf } from '../parts/parameters'
 import { sampleText } from '../parts/samples'
@@ -79,7 +79,7 @@ export const Described = ({ operation }: { operation: Part }) => {
   const callbacks = membersOf(operation.callbacks).flatMap(([, callback]) => operationsIn(document, follow(document, callback)))
   return (
     <>
-      {operation.summary !== operation.description && <Prose of={afterHeadline(stringOf(operation.summary))} />}
+      {operation.summary !== operation.description && <Prose of={afterTitle(stringOf(operation.summary))} />}
       <Prose of={operation.description} />
       {stringOf(url) && <OutsideLink to={stringOf(url)}>{stringOf(linkText) || stringOf(url)}</OutsideLink>}
 

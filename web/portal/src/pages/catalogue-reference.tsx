@@ -2,7 +2,7 @@ import { Badge, Button, Code, Group, Paper, Stack, TextInput, Title } from '@man
 import { useMemo, useRef, useState } from 'react'
 import { alternativesOf } from '../parts/catalogue'
 import { Boundary } from '../parts/failure'
-import { headline } from '../parts/markdown'
+import { headline, titleOf } from '../parts/markdown'
 import { nameOf, operationsIn, type Operation } from '../parts/openapi'
 import { Hint } from '../parts/parts'
 import { listOf, partOf, stringOf, type Part } from '../parts/schema'
@@ -23,7 +23,7 @@ const needsOf = (t: Text, o: Operation) => {
 const entriesOf = (t: Text, document: Part, operations: Operation[]) => {
   const entry = (method: string, target: string, operation: Part, rule?: Operation) => {
     const tag = rule ? stringOf(listOf(operation.tags)[0]) : t('reference.webhooks')
-    const title = headline(stringOf(operation.summary) || stringOf(operation.description)) || target
+    const title = titleOf(stringOf(operation.summary)) || headline(stringOf(operation.description)) || target
     return { id: `${rule ? '' : 'webhook '}${method} ${target}`, method, target, title, tag, operation, rule }
   }
   const listed = operations.filter((o) => o.described || o.target !== '/*')

@@ -9,7 +9,7 @@ import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { indent } from '../parts/json'
 import { builtIn } from '../parts/mapping'
-import { headline } from '../parts/markdown'
+import { titleOf } from '../parts/markdown'
 import { WriteButton } from '../parts/offer'
 import { nameOf, type Operation } from '../parts/openapi'
 import type { Parameter } from '../parts/parameters'
@@ -80,7 +80,7 @@ const WithKey = ({ api, operations: listed, first, onAsk }: Props) => {
       {operations.length > 1 && (
         <NativeSelect
           label={t('catalogue.operation')}
-          description={headline(o.summary ?? '')}
+          description={titleOf(o.summary ?? '')}
           data={[...new Set(operations.map(nameOf))]}
           value={nameOf(o)}
           onChange={(e) => chooseOperation(e.currentTarget.value)}
@@ -155,7 +155,8 @@ const Input = ({ of: p, value, onChange }: { of: Parameter; value: Values[string
     onChange: (e: { currentTarget: { value: string } }) => onChange(e.currentTarget.value),
   }
   if (p.in === 'body') return <Textarea {...typed} autosize minRows={3} maxRows={12} classNames={{ input: 'code' }} />
-  return <TextInput {...typed} autoComplete="off" error={valueOf(p, text) === undefined && t('rules.not_json')} />
+  const problem = p.in === 'header' && /\P{ASCII}/u.test(text) ? 'try.not_ascii' : 'rules.not_json'
+  return <TextInput {...typed} autoComplete="off" error={valueOf(p, text) === undefined && t(problem)} />
 }
 
 const Request = ({ api, o, credential }: { api: EntryPage; o: Operation; credential?: Credential }) => {

@@ -127,6 +127,8 @@ export const Markdown = ({ text }: { text: string }) => {
 
 const longestHeadline = 120 // characters
 
+const shorten = (words: string) => (words.length > longestHeadline ? `${words.slice(0, longestHeadline - 1)}…` : words)
+
 const wordsOf = (token: Token): string => {
   if ('tokens' in token && token.tokens) return token.tokens.map(wordsOf).join('')
   if (token.type === 'html') return withoutTags(token.raw, ' ')
@@ -139,9 +141,11 @@ export const headline = (text: string) => {
     .trim()
     .split('\n', 1)[0]
     .replace(/^#+\s+/, '')
-  const words = Lexer.lexInline(line.slice(0, 1000)).map(wordsOf).join('').trim()
-  return words.length > longestHeadline ? `${words.slice(0, longestHeadline - 1)}…` : words
+  return shorten(Lexer.lexInline(line.slice(0, 1000)).map(wordsOf).join('').trim())
 }
 
-/** afterHeadline returns what a text says beyond its headline. */
-export const afterHeadline = (text: string) => (headline(text).endsWith('…') ? text : text.trim().replace(/^.*/, ''))
+/** titleOf is headline for a summary. That is plain text, unless its author has put a whole description there. */
+export const titleOf = (summary: string) => (summary.trim().includes('\n') ? headline(summary) : shorten(summary.trim()))
+
+/** afterTitle returns what a summary says beyond its title. */
+export const afterTitle = (text: string) => (titleOf(text).endsWith('…') ? text : text.trim().replace(/^.*/, ''))

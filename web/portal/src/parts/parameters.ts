@@ -142,7 +142,9 @@ const readBody = (document: Part, operation: Part): Inputs => {
   if (fields.length) return { parameters: fields, form: type }
 
   const kind = isFile(flatten(document, media.schema)) || !(isTextual(type) || type.includes('json')) ? 'file' : 'text'
-  const example = exampleOf(document, media)
+  const given = exampleOf(document, media)
+  const isJSONString = typeof given === 'string' && type.includes('json') && flatten(document, media.schema).type === 'string'
+  const example = isJSONString ? JSON.stringify(given) : given // beside another schema, a string holds the JSON itself
   const isUsable = kind === 'text' && (typeof example === 'string' || (example != null && !type.includes('xml')))
   const sent = type.includes('*') ? (kind === 'file' ? undefined : 'application/json') : type
   const required = kind === 'file'

@@ -8,7 +8,8 @@ export const sampleText = (document: Part, schema: unknown, type: string, side: 
   const prepare = (value: unknown) => partOf(isXML ? withDigitsAsText(value) : value)
   const options = { skipReadOnly: side === 'request', skipWriteOnly: side === 'response', maxSampleDepth: 6, maxSampleNodes: 5000 }
   try {
-    return textOf(sample(prepare(schema), { ...options, quiet: true, format: isXML ? 'xml' : 'json' }, prepare(document)) ?? '', 2)
+    const value = sample(prepare(schema), { ...options, quiet: true, format: isXML ? 'xml' : 'json' }, prepare(document))
+    return typeof value === 'string' && type.includes('json') ? JSON.stringify(value) : textOf(value ?? '', 2)
   } catch {
     return '' // the schema is broken, or refers to another file
   }

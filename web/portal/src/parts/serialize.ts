@@ -48,8 +48,9 @@ export const examplesOf = (o: Operation, { parameters }: Inputs): Values => {
   return Object.fromEntries(parameters.map((p) => [keyOf(p), p.example ?? sampleOf(p)]))
 }
 
-/** valueOf returns what a text stands for. A text that begins like JSON must be JSON, or else the result is undefined. */
+/** valueOf returns what a text stands for. It is undefined for a text that begins like JSON and is none, or fits no header. */
 export const valueOf = (p: Parameter, text: string): unknown => {
+  if (p.in === 'header' && /\P{ASCII}/u.test(text)) return undefined // browsers and curl would send different bytes
   if (p.kind === 'list' && !text.trimStart().startsWith('[')) return text.split(',')
   if (p.kind === 'text' || !/^\s*[[{]/.test(text)) return text
   try {
@@ -106,7 +107,7 @@ const partsOf = (p: Parameter, value: unknown): FormPart[] => {
   return [...new URLSearchParams(pairsOf(p, value))].map(([name, value]) => ({ name, value, type }))
 }
 
-/** buildCall returns the request for these values, or undefined if one cannot be read, or would lead away from the API's address. */
+/** buildCall returns the request for these values, or undefined if one cannot be read, or would lead to another address. */
 export const buildCall = (address: string, target: string, method: string, inputs: Inputs, values: Values): Call | undefined => {
   const filled = inputs.parameters.flatMap((p) => {
     const typed = values[keyOf(p)]
@@ -123,6 +124,7 @@ export const buildCall = (address: string, target: string, method: string, input
   const path = target
     .replace(/\{([^{}]+?)(\+?)\}/g, (all, name: string, plus: string) => segment(name, plus === '+') || all)
     .replace(/\/\*$/, () => `/${segment(rest, true).replace(/^\/+/, '')}`)
+  if (/[/\\](\.|%2e){1,2}([/\\?#]|$)/i.test(path)) return undefined // a URL drops it, and is then that of another operation
   const base = URL.parse(address)?.href.replace(/\/$/, '')
   const url = base && /^(\/|$)/.test(path) && URL.parse(base + path)
   if (!url || !`${url.href}/`.startsWith(`${base}/`)) return undefined

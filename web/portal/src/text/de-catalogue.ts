@@ -83,7 +83,8 @@ export const catalogue = {
   'try.rest': 'Rest des Pfads',
   'try.optional': 'Optionale Parameter ({n})',
   'try.body': 'Inhalt',
-  'try.outside': 'Diese Werte führen aus der Adresse der API heraus.',
+  'try.outside': 'Diese Werte würden zu einer anderen Adresse führen. Kein Teil des Pfads darf „.“ oder „..“ sein.',
+  'try.not_ascii': 'Ein Header nimmt nur ASCII an. Kodieren Sie andere Zeichen so, wie die API es vorgibt.',
   'try.send': 'Senden',
   'try.sending': 'Wird gesendet …',
   'try.unreachable':
