@@ -127,6 +127,8 @@ func takesNothing(field string, old, next *state.API) bool {
 		return len(old.GetAllowedOrigins()) > 0 && keepsAll(old.GetAllowedOrigins(), next.GetAllowedOrigins())
 	case "allow_cookies":
 		return next.GetAllowCookies()
+	case "keep_origin": // only the origins of a list are ever removed
+		return len(next.GetAllowedOrigins()) == 0
 	case "encoded_slashes":
 		return next.GetEncodedSlashes()
 	case "checks_preflights":

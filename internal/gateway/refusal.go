@@ -209,7 +209,7 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInvalidRequest
 		r.Message = "the path is ambiguous; send it without dot segments, empty segments, semicolons or control characters; " +
-			"for a slash within a value, the API needs encoded_slashes"
+			"a slash within a value needs encoded_slashes, at a backend that splits before it decodes"
 	case UnknownOperation:
 		r.Status = 403
 		r.Code = codeInvalidRequest
