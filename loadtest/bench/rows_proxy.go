@@ -104,7 +104,7 @@ func (s *testbed) startGatewayBefore(
 
 	args := []string{
 		"gateway", "--nodes", node.ready.URL, "--credential-file", credential, "--log-level", "warn",
-		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0", s.backendFlag(ctx), backends,
+		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0", "--backend", backends,
 	}
 	v, err := s.start(ctx, name, s.o.bin, append(args, flags...)...)
 	if err != nil {
@@ -158,18 +158,14 @@ func (s *testbed) prepareProxied(path string, body []byte) func(context.Context)
 }
 
 // prepareCallFromPage is the setup for a page's calls to an API that lists its origin, through a gateway that writes an access log.
-// A base that has neither serves the same calls without them.
 func (s *testbed) prepareCallFromPage(ctx context.Context) (runner, error) {
 	const origin = "https://shop.example"
 	api := admin.APIMembers{
 		Name: "pages", Context: "/pages", Subscription: "open", Audience: proxiedOrigin + "/pages",
 		Operations: []admin.APIOperation{{Path: "/", Scopes: []string{"notes"}}},
 	}
-	var flags []string
-	if !hasOldNames(ctx, s.o.bin) {
-		api.AllowedOrigins = []string{origin}
-		flags = []string{"--access-log", filepath.Join(s.dir, "access.log")}
-	}
+	api.AllowedOrigins = []string{origin}
+	flags := []string{"--access-log", filepath.Join(s.dir, "access.log")}
 
 	c, err := s.newProxyCaller(ctx, "/pages")
 	if err != nil {

@@ -126,9 +126,6 @@ func (s *testbed) start(ctx context.Context, name, bin string, args ...string) (
 	}
 	v.client = proc.Client{ID: v.ready.ClientID, Secret: v.ready.ClientSecret}
 	v.api = proc.API{Base: v.ready.URL, Token: v.ready.AdminToken, HTTP: proc.NewHTTP()}
-	if s.o.isBase && hasOldNames(ctx, bin) {
-		v.api.HTTP.Transport = oldNames{v.api.HTTP.Transport}
-	}
 	v.startup = time.Since(begun)
 	return v, nil
 }
