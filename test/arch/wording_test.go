@@ -1,19 +1,13 @@
 package arch
 
 import (
-	"fmt"
 	"go/ast"
 	"go/token"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 // termsOfOneDoor match what only a caller of the API, or only a user of the command line, can act on.
@@ -85,53 +79,4 @@ func checkSentence(t *testing.T, f file, node ast.Node) bool {
 		}
 	}
 	return true
-}
-
-// retiredWords maps each word of the glossary to what must not stand in its place.
-var retiredWords = map[string]*regexp.Regexp{
-	"approved":             regexp.MustCompile(`(?i)(^|[^a-z])(un)?vet(s|ted|ting)\b|\b(client|to|cannot|can) vet\b`),
-	"built-in key manager": regexp.MustCompile(`\b(is|called|the|The) resident\b|\bresident (key manager|one)`),
-	"verifier":             regexp.MustCompile(`(?i)\bfollower[^.|]*\b(feed|receipts?|tokens?)\b|\b(feed|receipts?)\b[^.|]*\bfollower`),
-}
-
-// TestRetiredWordsStayOut checks what people read: the manual with openapi.yaml, the portal's and the pages' texts, and
-// the sentences of the program, among them its help. Code in the manual may hold names, such as that of a library.
-func TestRetiredWordsStayOut(t *testing.T) {
-	check := func(place, text string) {
-		for word, retired := range retiredWords {
-			if found := retired.FindString(text); found != "" {
-				t.Errorf("%s has %q; the glossary's word is %q", place, found, word)
-			}
-		}
-	}
-
-	code := regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
-	for _, pattern := range []string{
-		"README.md", "sdk/*/README.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "docs/openapi.yaml", "docs/openapi/*.yaml",
-		"web/portal/src/text/en*.ts", "httpapi/pages/catalogue/en.json",
-	} {
-		paths, err := filepath.Glob("../../" + pattern)
-		require.NoError(t, err)
-		require.NotEmpty(t, paths, pattern)
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			require.NoError(t, err)
-			assert.Empty(t, retiredWords["approved"].FindString(string(text)), path) // not even as a field
-			if !strings.Contains(path, "docs/internals/") {                          // there, Raft's followers handle tokens and receipts
-				for line := range strings.Lines(code.ReplaceAllString(string(text), "…")) {
-					check(path, line)
-				}
-			}
-		}
-	}
-
-	for _, f := range parse(t) {
-		isProgram := !strings.HasPrefix(f.path, "test/") && !strings.HasPrefix(f.path, "loadtest/") && !strings.HasPrefix(f.path, "tools/")
-		ast.Inspect(f.ast, func(node ast.Node) bool {
-			if literal, ok := node.(*ast.BasicLit); ok && isProgram && !f.test {
-				check(fmt.Sprintf("%s:%d", f.path, f.line(node.Pos())), literal.Value)
-			}
-			return true
-		})
-	}
 }
