@@ -12,7 +12,7 @@ import { openTenant } from './site.mjs'
 
 const resource = 'https://mcp.example.com/mcp'
 
-// The suite runs only with public clients; see findings/mcp-conformance-drops-client-secret.sh.
+// The suite runs only with public clients, since it drops --client-secret if the server also lists the method "none".
 const metadata = describeClient({ redirect_uris: ['http://127.0.0.1/callback'] })
 
 for (const name of ['default', 'acme']) {

@@ -66,7 +66,7 @@ for (const tenant of ['default', 'acme']) {
           })
 
           await t.test('steps up to a second tool', async () => {
-            if (sdk === sdk1) { // see findings/mcp-sdk-refreshes-instead-of-step-up.sh
+            if (sdk === sdk1) { // it tries its refresh token, which cannot add a scope, and never asks the user
               await expectBlocked(() => session.call('delete_order'), /403 after trying upscoping/)
               session.provider.invalidateCredentials('tokens')
             }
