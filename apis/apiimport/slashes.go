@@ -28,7 +28,7 @@ func (r *Result) FindEncodedSlashes() *Note {
 		if encodedInPath.MatchString(at.find("description").prose(MaxDescription)) ||
 			slices.ContainsFunc(slices.Concat(at.find("parameters").list(), o.item.find("parameters").list()), takesSlash) {
 			return &Note{Line: o.at.line, Place: o.at.where(), Detail: "a value in this path seems to hold a slash as %2F, which gateways " +
-				"refuse; if the backend splits a path before it decodes it, set encoded_slashes, as with 'keyraft api update --encoded-slashes'"}
+				"refuse; if the backend splits a path before it decodes it, set encoded_slashes in the API"}
 		}
 	}
 	return nil

@@ -48,9 +48,9 @@ func TestAnImportAdvisesEncodedSlashesUntilTheyAreSet(t *testing.T) {
 	document := filepath.Join(dir, "openapi.yaml")
 	writeTestFile(t, document, "openapi: 3.0.3\ninfo: {title: Tags}\npaths: {'/{name}': {get: {parameters: [{in: path, example: a/b}]}}}")
 
-	assert.Contains(t, runAt(t, node, 0, "api", "import", document, "--yes"), "--encoded-slashes")
+	assert.Contains(t, runAt(t, node, 0, "api", "import", document, "--yes"), "set encoded_slashes")
 	runAt(t, node, 0, "api", "update", "tags", "--encoded-slashes", "--yes")
-	assert.NotContains(t, runAt(t, node, 0, "api", "import", document, "--yes"), "--encoded-slashes")
+	assert.NotContains(t, runAt(t, node, 0, "api", "import", document, "--yes"), "set encoded_slashes")
 
 	writeTestFile(t, filepath.Join(dir, "api.yaml"), "kind: API\nname: applied\nspec: {openapi: openapi.yaml, context: /applied}")
 	assert.Contains(t, runAt(t, node, 0, "apply", "-f", dir, "--yes"), "set encoded_slashes")
