@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // collections are the lists of the admin API that show stored records.
@@ -52,9 +54,25 @@ func (s *site) checkLists(want lists, ignored ...string) {
 	require.NotEmpty(s.t, want)
 	for _, path := range slices.Sorted(maps.Keys(want)) {
 		if bare, _, _ := strings.Cut(path, "?"); !slices.Contains(ignored, bare) {
-			assert.Empty(s.t, findLosses("", want[path], s.readAnswer(path), ignored), path)
+			assert.Empty(s.t, findLosses("", withoutReaderRole(want[path]), withoutReaderRole(s.readAnswer(path)), ignored), path)
 		}
 	}
+}
+
+// withoutReaderRole leaves out the built-in role that feature level 2 adds to every tenant's list.
+func withoutReaderRole(answer any) any {
+	list, _ := answer.(object)
+	items, isList := list["items"].([]any)
+	if !isList {
+		return answer
+	}
+
+	list = maps.Clone(list)
+	list["items"] = slices.DeleteFunc(slices.Clone(items), func(item any) bool {
+		role, _ := item.(object)
+		return role["name"] == oauth.RoleReader
+	})
+	return list
 }
 
 // findLosses describes each value in want that got lacks, or has otherwise.
