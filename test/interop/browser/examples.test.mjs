@@ -127,7 +127,7 @@ test('the command beside a new secret, and those in the help of the command line
   await passes(tokensIn(await paste(t, first).output).access_token, [...apis, 'news'])
 
   const env = { KEYRAFT_ADDR: address }
-  const [bySecret, byKey, ...others] = (await paste(t, 'keyraft token issue --help').output).match(/^ .*keyraft token issue --client-id.*$/gm)
+  const [bySecret, byKey, forUser, ...others] = (await paste(t, 'keyraft token issue --help').output).match(/^ .*keyraft token issue --client-id.*$/gm)
   assert.deepEqual(others, [])
   const client = await admin('POST', '/clients', { client_id: 'orders' })
   await subscribe({ client_id: 'orders' })
@@ -138,6 +138,12 @@ test('the command beside a new secret, and those in the help of the command line
   await admin('PATCH', '/clients/orders', { token_endpoint_auth_method: 'private_key_jwt', jwks: { keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'k1' }] } })
   const files = { 'orders.pem': privateKey.export({ type: 'pkcs8', format: 'pem' }) }
   await passes(tokensIn(await paste(t, byKey, { env, files }).output).access_token, apis)
+
+  await admin('POST', '/users', { username: 'alice' })
+  await admin('POST', '/clients', { client_id: 'web', grant_types: ['authorization_code'], redirect_uris: ['https://web.example/cb'], scope: 'read' })
+  await subscribe({ client_id: 'web' })
+  const issued = await paste(t, `TOKEN=$(${forUser} --scope read)\necho "token $TOKEN"`, { env: { ...env, KEYRAFT_TOKEN: process.env.KEYRAFT_TOKEN } }).output
+  await passes(/^token (.+)$/m.exec(issued)[1], ['orders'])
 })
 
 test('examples authenticate as the client is registered', { concurrency: 4 }, async (t) => {
