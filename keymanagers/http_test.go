@@ -284,7 +284,7 @@ func TestPagingStaysOnTheServerAndEnds(t *testing.T) {
 				w.Header().Add("Link", fmt.Sprintf(`<http://%s/link?page=1>; rel="self", <http://%s/link?page=%s>; rel="next"`, r.Host, r.Host, next))
 			}
 		case "/elsewhere":
-			w.Header().Set("Link", `<http://169.254.169.254/>; rel="next"`)
+			w.Header().Set("Link", `<http://0.0.0.0:0/>; rel="next"`)
 		case "/round":
 			w.Header().Set("Link", `<http://`+r.Host+`/round>; rel=next`)
 		}
@@ -321,7 +321,7 @@ func TestPagingStaysOnTheServerAndEnds(t *testing.T) {
 // TestBlockedAddressGivesItsOwnError checks that a blocked address gives a specific error.
 func TestBlockedAddressGivesItsOwnError(t *testing.T) {
 	t.Parallel()
-	err := client(t, 0).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: "https://169.254.169.254/"}, nil)
+	err := client(t, 0).Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: "https://0.0.0.0:0/"}, nil)
 	assert.ErrorIs(t, err, outbound.ErrAddress)
 	assert.ErrorIs(t, err, keymanagers.ErrUnreachable)
 	ctx, cancel := context.WithCancel(t.Context())

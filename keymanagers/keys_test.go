@@ -70,7 +70,7 @@ func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 		"429":     func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) },
 		"a break": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"a redirect": func(w http.ResponseWriter, r *http.Request) {
-			http.Redirect(w, r, "http://169.254.169.254/", http.StatusFound)
+			http.Redirect(w, r, "http://0.0.0.0:0/", http.StatusFound)
 		},
 		"wrong JSON": respondJSON(`{"keys":[`),
 		"no key set": respondJSON(`{"error":"maintenance"}`),

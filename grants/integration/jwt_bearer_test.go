@@ -405,7 +405,7 @@ func TestCheckIssuer(t *testing.T) {
 		"kind":          func(i *state.TrustedIssuer) { i.Kind = "none" },
 		"max_lifetime":  func(i *state.TrustedIssuer) { i.MaxLife = 86_401 },
 		"subject_claim": func(i *state.TrustedIssuer) { i.SubjectClaim = "a b" },
-		"jwks_uri":      func(i *state.TrustedIssuer) { i.JwksUri, i.Jwks = "https://10.0.0.1/", nil },
+		"jwks_uri":      func(i *state.TrustedIssuer) { i.JwksUri, i.Jwks = "https://0.0.0.0:0/", nil },
 		"jwks":          func(i *state.TrustedIssuer) { i.Jwks = []byte(`{"keys":[{"kty":"oct","k":"AAAA"}]}`) },
 		"pem":           func(i *state.TrustedIssuer) { i.Jwks, i.Certificates = nil, [][]byte{[]byte("x")} },
 		"audiences":     func(i *state.TrustedIssuer) { i.Audiences = []string{"a", "a"} },

@@ -287,7 +287,7 @@ func (c *Client) checkKeyManagers(node *apitest.Node) {
 	assert.Equal(c.t, 200, w.Status, "the report: %s", w.Body)
 	assert.True(c.t, strings.HasPrefix(w.Body, `[{"step":`), "the report: %s", w.Body)
 	c.expectFields(200, "POST", "/admin/v1/key-managers/partner/permissions/preview", `{"kind":"allow","roles":["clerk"]}`, "loses_access", "admin_locked_out")
-	c.expectFields(422, "POST", "/admin/v1/key-managers", `{"name":"inside","type":"oidc","issuer":"https://inside.example","endpoints":{"token":"http://169.254.169.254/token"},"certificates":{"kind":"jwks","value":"https://inside.example/jwks"}}`, "field", "detail")
+	c.expectFields(422, "POST", "/admin/v1/key-managers", `{"name":"inside","type":"oidc","issuer":"https://inside.example","endpoints":{"token":"http://0.0.0.0:0/token"},"certificates":{"kind":"jwks","value":"https://inside.example/jwks"}}`, "field", "detail")
 
 	for name, lists := range map[string]string{"apia": `"key_managers":"all","audience":"https://api.example"`, "apib": `"key_managers":["partner","resident"],"audience":["https://api.example"]`} {
 		c.expectFields(201, "POST", "/admin/v1/apis",

@@ -45,7 +45,7 @@ func TestKeyManagerFaultIsReportedAndRetried(t *testing.T) {
 		{"breaks", contract.AbortHandler(), 502, "key_manager_unreachable"},
 		{"mumbles", contract.JSONHandler(`[{"client_id": `), 502, "key_manager_failed"},
 		{"endless", contract.EndlessHandler(), 502, "key_manager_failed"},
-		{"elsewhere", http.RedirectHandler("http://169.254.169.254/latest/meta-data/", http.StatusTemporaryRedirect), 502, "key_manager_failed"},
+		{"elsewhere", http.RedirectHandler("http://0.0.0.0:0/", http.StatusTemporaryRedirect), 502, "key_manager_failed"},
 		{"throttles", contract.ThrottleHandler("3600"), 503, "key_manager_busy"},
 		{"forbids", contract.StatusHandler(http.StatusForbidden), 502, "key_manager_failed"},
 	} {

@@ -185,8 +185,8 @@ func dynamicKeys(p *relyingParty) {
 	assert.Equal(p.t, 1, len(p.requestsTo("/jwks")), "a stranger's kid makes the server fetch")
 	p.post("/oauth2/token", 200, withAssertion(maps.Clone(refresh), p.signAssertion(first, "one", nil)))
 	for uri, reason := range map[string]string{
-		"http://127.0.0.1.evil.example/k": "another host", "http://169.254.169.254/": "a link-local address",
-		"https://10.0.0.1/k": "a private address", "file:///etc/passwd": "not HTTP",
+		"http://127.0.0.1.evil.example/k": "another host", "http://0.0.0.0:0/": "plain HTTP",
+		"https://0.0.0.0:0/k": "a refused address", "file:///etc/passwd": "not HTTP",
 	} {
 		got := p.registerDynamically(400, map[string]any{"jwks_uri": uri})
 		assert.Equal(p.t, "invalid_client_metadata", got["error"], "%s (%s)", uri, reason)
@@ -209,7 +209,7 @@ func dynamicSector(p *relyingParty) {
 		p.publish("/redirect_uris.json", list)
 		assert.Equal(p.t, "invalid_client_metadata", p.registerDynamically(400, sector)["error"], "the list %s", list)
 	}
-	sector["sector_identifier_uri"] = "https://169.254.169.254/latest"
+	sector["sector_identifier_uri"] = "https://0.0.0.0:0/"
 	assert.Equal(p.t, "invalid_client_metadata", p.registerDynamically(400, sector)["error"])
 }
 

@@ -147,7 +147,7 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 		w.publish("/mtls", `{"token_endpoint_auth_method":"tls_client_auth"}`):                             "private_key_jwt",
 		w.publish("/keyless", `{"token_endpoint_auth_method":"private_key_jwt"}`):                          "jwks",
 		w.publish("/private", `{"jwks":{"keys":[{"kty":"EC","d":"x"}]}}`):                                  "private key",
-		w.publish("/inside", `{"jwks_uri":"https://169.254.169.254/keys"}`):                                "jwks_uri",
+		w.publish("/inside", `{"jwks_uri":"https://0.0.0.0:0/keys"}`):                                      "jwks_uri",
 		w.publish("/machine", `{"grant_types":["client_credentials"]}`):                                    "grant_types",
 		w.publish("/large", `{"x":"`+strings.Repeat("x", 9000)+`"}`):                                       noDocument,
 		w.publish("/html", `{}`, "Content-Type", "text/html"):                                              noDocument,
@@ -158,7 +158,7 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 				_, err = out.Write([]byte(strings.Repeat(" ", 1024)))
 			}
 		}): noDocument,
-		w.site.URL + "/missing": noDocument, "https://10.0.0.1/c": noDocument, api: "of an API",
+		w.site.URL + "/missing": noDocument, "https://0.0.0.0:0/c": noDocument, api: "of an API",
 		w.site.URL + "/": "needs a path", w.site.URL + "/a/../good": "segments", good + "#x": "fragment",
 	} {
 		w.expectRefusal(w.ask(id), 400, text)

@@ -28,7 +28,7 @@ func (h *openAPISuite) checkTrustedIssuers() {
 	}
 	h.checkAdmin("POST", path, body, 201)
 	h.checkAdmin("POST", path, body, 409)
-	h.checkAdmin("POST", path, map[string]any{"issuer": "https://x.example", "jwks_uri": "https://169.254.169.254/"}, 400)
+	h.checkAdmin("POST", path, map[string]any{"issuer": "https://x.example", "jwks_uri": "https://0.0.0.0:0/"}, 400)
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)

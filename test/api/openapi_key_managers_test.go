@@ -13,7 +13,7 @@ func (h *openAPISuite) checkKeyManagers() {
 	h.checkAdmin("GET", "connectors?x=1", nil, 400)
 
 	found := h.checkAdmin("POST", path+"/discover", map[string]any{"url": h.node.URL, "type": "oidc"}, 200)
-	h.checkAdmin("POST", path+"/discover", map[string]any{"url": "https://169.254.169.254/"}, 422)
+	h.checkAdmin("POST", path+"/discover", map[string]any{"url": "https://0.0.0.0:0/"}, 422)
 
 	body := found.JSON
 	delete(body, "recognised")

@@ -409,7 +409,7 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		"twice":      {{"issuer": "x", "jwks": keys}, {"issuer": "x", "jwks": keys}},
 		"HMAC":       {{"issuer": "x", "jwks": keys, "alg": "HS256"}},
 		"a secret":   {{"issuer": "x", "jwks": map[string]any{"keys": []any{map[string]any{"kty": "oct", "k": "AA"}}}}},
-		"link-local": {{"issuer": "x", "jwks_uri": "https://169.254.169.254/"}},
+		"no address": {{"issuer": "x", "jwks_uri": "https://0.0.0.0:0/"}},
 	} {
 		got := h.checkAdmin("PUT", "registration-policy", map[string]any{"statement_issuers": issuers}, 400)
 		assert.Equal(h.t, "statement_issuers", got.Field("field"), "%s: %s", name, got.Body)

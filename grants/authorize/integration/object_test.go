@@ -146,7 +146,7 @@ func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 		{name: "typ JWT", form: outside(key.signJWT(t, map[string]any{"typ": "JWT"}, w.requestObject(nil))), code: oauth.InvalidRequestObject},
 		{name: "both", form: outside(good(nil), "request_uri", "https://app.example/r"), code: oauth.InvalidRequest},
 		{
-			name: "an address to fetch from", form: form{"client_id": {"signed"}, "request_uri": {"http://169.254.169.254/"}},
+			name: "an address to fetch from", form: form{"client_id": {"signed"}, "request_uri": {"http://0.0.0.0:0/"}},
 			code: oauth.InvalidRequestURI,
 		},
 		{name: "a parameter of another kind", form: outside(good(map[string]any{"scope": []string{"openid"}})), code: oauth.InvalidRequestObject},

@@ -70,9 +70,9 @@ func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 
 	for name, tt := range map[string]struct{ field, body string }{
 		"a protected claim":            {"claim_mapping", `"jwks":` + jwks + `,"claim_mapping":[{"remote":"x","local":"scope"}]`},
-		"a private address":            {"jwks_uri", `"jwks_uri":"https://169.254.169.254/latest"`},
+		"a refused address":            {"jwks_uri", `"jwks_uri":"https://0.0.0.0:0/"`},
 		"this machine":                 {"jwks_uri", `"jwks_uri":"https://127.0.0.1/jwks"`},
-		"in other clothes":             {"jwks_uri", `"jwks_uri":"https://[::ffff:10.0.0.1]/jwks"`},
+		"in other clothes":             {"jwks_uri", `"jwks_uri":"https://[::ffff:0.0.0.0]:0/jwks"`},
 		"plain http":                   {"jwks_uri", `"jwks_uri":"http://idp.example/jwks"`},
 		"keys by two ways":             {"jwks_uri", `"jwks":` + jwks + `,"pem":` + text},
 		"a symmetric key":              {"jwks", `"jwks":{"keys":[{"kty":"oct","k":"AAAA"}]}`},

@@ -28,7 +28,7 @@ func newFakeIDP(t *testing.T) *httptest.Server {
 		}
 	}
 	mux.HandleFunc("/.well-known/openid-configuration", answer(`{"issuer":"HERE","token_endpoint":"HERE/token","jwks_uri":"HERE/jwks","grant_types_supported":["implicit","client_credentials"],
-		"revocation_endpoint":"https://169.254.169.254/revoke"}`))
+		"revocation_endpoint":"https://0.0.0.0:0/revoke"}`))
 	mux.HandleFunc("/jwks", answer(`{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k1","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`))
 	mux.HandleFunc("/html", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "<html>") })
 	mux.HandleFunc("/away", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/jwks", http.StatusFound) })
@@ -55,7 +55,7 @@ func TestDiscoverKeyManager(t *testing.T) {
 		assert.Contains(t, warnings, "endpoints.revoke was left out", url)
 		assert.Equal(t, "", got["recognised"], url)
 	}
-	w.expectProblem(422, "refused_target", "url", "POST", at, `{"url":"https://10.1.2.3/","type":"acme"}`)
+	w.expectProblem(422, "refused_target", "url", "POST", at, `{"url":"https://0.0.0.0:0/","type":"acme"}`)
 	w.expectProblem(422, "unreachable", "url", "POST", at, `{"url":"`+server.URL+`/none","type":"acme"}`)
 	w.expectProblem(422, "unreachable", "url", "POST", at, `{"url":"`+server.URL+`/html/.well-known/x","type":"acme"}`)
 	w.expectProblem(400, "invalid_request", "url", "POST", at, `{"type":"acme"}`)

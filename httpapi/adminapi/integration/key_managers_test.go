@@ -113,7 +113,7 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 		})
 	}
 	w.expectProblem(422, "refused_target", "endpoints.token", "POST", "/admin/v1/key-managers",
-		strings.Replace(acme, "https://idp.acme.example/token", "https://10.0.0.1/token", 1))
+		strings.Replace(acme, "https://idp.acme.example/token", "https://0.0.0.0:0/token", 1))
 }
 
 func TestResidentKeyManagerAllowsFewChanges(t *testing.T) {

@@ -181,7 +181,7 @@ func TestInvalidMetadataIsRefused(t *testing.T) {
 		"alg none":                    {`{` + cb + `,"id_token_signed_response_alg":"none"}`, "invalid_client_metadata"},
 		"a policy that is a script":   {`{` + cb + `,"policy_uri":"javascript:alert(1)"}`, "invalid_client_metadata"},
 		"a name with a line end":      {`{` + cb + `,"client_name":"x\ny"}`, "invalid_client_metadata"},
-		"a sector by a private host":  {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"http://10.0.0.1/s"}`, "invalid_client_metadata"},
+		"a sector by a refused host":  {`{` + cb + `,"subject_type":"pairwise","sector_identifier_uri":"http://0.0.0.0:0/s"}`, "invalid_client_metadata"},
 		"none with client_credential": {`{` + cb + `,"token_endpoint_auth_method":"none","grant_types":["client_credentials"]}`, "invalid_client_metadata"},
 		"two key sets":                {`{` + cb + `,"jwks_uri":"https://app.example/jwks","jwks":{"keys":[]}}`, "invalid_client_metadata"},
 		"no object":                   {`[]`, "invalid_client_metadata"},

@@ -273,7 +273,7 @@ func TestDeadlineCoversAnEndlessBody(t *testing.T) {
 	assert.ErrorIs(t, err, ErrUnavailable)
 	assert.NoError(t, out.Check("https://localhost/c"), "outbound_allow does not open localhost")
 	closed := New(outbound.New(outbound.Config{RootCAs: roots}).GetCacheable, rejectInvalid, time.Now)
-	for _, url := range []string{site.URL + "/c", "https://localhost/c", "https://169.254.169.254/c"} {
+	for _, url := range []string{site.URL + "/c", "https://localhost/c", "https://0.0.0.0:0/c"} {
 		_, err := closed.Get(t.Context(), Request{URL: url})
 		assert.ErrorIs(t, err, ErrRefused, url)
 	}

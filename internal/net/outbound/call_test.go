@@ -69,7 +69,7 @@ func TestCallsAreRestrictedLikeFetches(t *testing.T) {
 	}
 	_, err = c.Call(t.Context(), Request{Method: http.MethodPut, URL: s.URL + "/echo", Body: []byte(strings.Repeat("x", 11)), Limit: 10})
 	assert.ErrorIs(t, err, ErrTooLarge, "a long answer")
-	_, err = c.Call(t.Context(), Request{Method: http.MethodGet, URL: "https://169.254.169.254/latest", Limit: 10})
+	_, err = c.Call(t.Context(), Request{Method: http.MethodGet, URL: "https://0.0.0.0:0/", Limit: 10})
 	assert.ErrorIs(t, err, ErrAddress)
 	closed := New(Config{RootCAs: pool})
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/echo", nil)

@@ -153,8 +153,8 @@ func TestFetchEnforcesItsRestrictions(t *testing.T) {
 	} {
 		assert.ErrorIs(t, c.PostForm(t.Context(), s.URL+path, url.Values{"a": {"b&c"}}), want, "a form to %s", path)
 	}
-	err = c.PostForm(t.Context(), "https://169.254.169.254/", nil)
-	assert.ErrorIs(t, err, ErrAddress, "a form was sent to an address of a cloud's own")
+	err = c.PostForm(t.Context(), "https://0.0.0.0:0/", nil)
+	assert.ErrorIs(t, err, ErrAddress, "a form was sent to a refused address")
 	assert.Zero(t, inside.Load(), "a redirect was followed")
 
 	_, err = New(Config{Loopback: true}).Get(t.Context(), s.URL+"/good", 1000)

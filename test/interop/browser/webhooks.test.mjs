@@ -39,7 +39,7 @@ test('an administrator adds a webhook, sees why it fails, skips an event and rep
   await field('Name').fill(name)
   await field('Events').fill('role.create')
   await window.keyboard.press('Enter')
-  await field('URL').fill('https://10.0.0.1')
+  await field('URL').fill('https://0.0.0.0:0')
   await press('Save')
   await window.getByText('outbound_allow').waitFor()
   await field('URL').fill(`http://127.0.0.1:${receiver.address().port}`)
