@@ -63,7 +63,7 @@ RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run .
 .PHONY: bin/bench
 bin/bench: build
 	$(GO) build -o bin/ceiling ./loadtest/ceiling
-	$(GO) test -c -o bin/ ./cluster/logstore ./internal/gateway ./fsm ./server
+	$(GO) test -c -o bin/ ./cluster/logstore ./internal/gateway/core ./fsm ./server
 
 bench: $(if $(BASE),build,bin/bench) ## run all benchmarks and write build/bench.json; BASE=binary compares two builds instead
 ifdef BASE
@@ -73,7 +73,7 @@ else
 endif
 
 performance: build ## measure what the performance page and the README show, and write both; needs Node.js, Maven and OpenSSL 3
-	$(GO) test -c -o bin/ ./internal/gateway
+	$(GO) test -c -o bin/ ./internal/gateway/core
 	KEYRAFT_REQUIRE=all $(RUNBENCH) -page -peers all -for 1500ms $(BENCH)
 
 regions: build ## measure a cluster with 150 ms between two regions, and an outage of ten minutes; BASE=binary adds another build (Linux)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -57,7 +57,7 @@ func findForeignKeys(readClaims claimsReader, in *Input, x *assertion, code oaut
 			continue
 		case key.GetSuspended():
 			return "", nil, code.With("the presented token belongs to a suspended application")
-		case len(key.GetForUsers()) > 0 && !gateway.StandsForUser(&read, false):
+		case len(key.GetForUsers()) > 0 && !core.StandsForUser(&read, false):
 			key = proto.CloneOf(key)
 			key.Withheld = append(key.Withheld, key.GetForUsers()...)
 		}

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -142,7 +142,7 @@ func (l *life) planCall(ctx context.Context, s sample, claims *verify.Claims) Tr
 		}
 	}
 
-	if len(l.apis) == 0 && len(l.audience) == 0 && l.judgeCall(ctx, s.token, TrialCall{}).Reason == gateway.WrongAudience {
+	if len(l.apis) == 0 && len(l.audience) == 0 && l.judgeCall(ctx, s.token, TrialCall{}).Reason == core.WrongAudience {
 		call.Audience = recipientsOf(claims)
 	}
 	return call
@@ -174,7 +174,7 @@ func (l *life) callAsMachine(ctx context.Context) {
 
 	call := l.planCall(ctx, l.machine, valid.Claims)
 	first := l.judgeCall(ctx, l.machine.token, call)
-	if first.Reason == gateway.WrongAudience && !l.askForAudience(ctx, call) {
+	if first.Reason == core.WrongAudience && !l.askForAudience(ctx, call) {
 		l.tryDefaultAudience(ctx, l.machine, call)
 	}
 	if !l.judgeCall(ctx, l.machine.token, call).Accepted {
@@ -282,11 +282,11 @@ func (l *life) proposePart(step string, change patch) {
 // adviseOnCall says what to do about a refusal that no setting of the key manager has cured.
 func (l *life) adviseOnCall(refusal Verdict) (fix, command string) {
 	switch refusal.Reason {
-	case gateway.InsufficientScope:
+	case core.InsufficientScope:
 		return "let the server give the client this scope and put it into its tokens, or name another one", l.checkAgain(scopeFlag)
-	case gateway.UsersOnly:
+	case core.UsersOnly:
 		return "let the server write the user's sub and auth_time into her access tokens, or into its introspection response", ""
-	case gateway.WrongAudience:
+	case core.WrongAudience:
 		own := recipientsOf(refusal.Claims)
 		if len(l.in.Audience) == 0 && (len(own) == 0 || l.vendor.AudienceRemedies != nil) {
 			return "name the audience of your API, and the check looks for a setting that gets it into the tokens", l.checkAgain(audienceFlag)

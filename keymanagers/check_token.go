@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
 )
@@ -23,7 +23,7 @@ import (
 // Verdict says whether a gateway would take a token, leaving aside subscriptions.
 type Verdict struct {
 	Accepted bool           `json:"accepted"`
-	Reason   gateway.Reason `json:"reason,omitempty"`
+	Reason   core.Reason    `json:"reason,omitempty"`
 	Detail   string         `json:"detail"`
 	Claims   *verify.Claims `json:"-"` // as the gateway reads them; nil unless the token itself is valid
 }
@@ -61,7 +61,7 @@ func (l *life) judgeCall(ctx context.Context, token string, call TrialCall) Verd
 func (l *life) judgeWith(ctx context.Context, m *state.KeyManager, token string, call TrialCall) Verdict {
 	verdict, err := l.in.Judge(ctx, l.v, l.in.Tenant, m, token, &call)
 	if err != nil {
-		return Verdict{Reason: gateway.Internal, Detail: err.Error()}
+		return Verdict{Reason: core.Internal, Detail: err.Error()}
 	}
 	return verdict
 }
@@ -201,7 +201,7 @@ func (l *life) adviseOnToken(s sample, refusal Verdict) {
 			f.Command = l.setEndpointCommand("introspect", nil)
 		}
 		l.offerTrustedIssuer(l.user.idToken)
-	case refusal.Reason == gateway.WrongType, strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()):
+	case refusal.Reason == core.WrongType, strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()):
 		f.Fix = "let the server write client_id and scope into its access tokens"
 		if s.clientID == "" {
 			f.Fix += "; if another claim names the client, give the check that client's ID"
@@ -264,10 +264,10 @@ func (l *life) findIntrospection(ctx context.Context, token string) patch {
 }
 
 func adviceFor(token string, refusal Verdict) string {
-	if refusal.Reason == gateway.Malformed && !isJWT(token) {
+	if refusal.Reason == core.Malformed && !isJWT(token) {
 		return "the token is opaque: mend the step introspection, or let the server issue JWTs"
 	}
-	if refusal.Reason == gateway.Inactive || refusal.Reason == gateway.Unreachable {
+	if refusal.Reason == core.Inactive || refusal.Reason == core.Unreachable {
 		return "mend the step introspection, or let the server issue JWTs that gateways can validate themselves"
 	}
 	return "compare the token with issuer, certificates and token_handling; the explanation of the token tells more"
@@ -363,11 +363,11 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 
 	switch {
 	case strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()) && l.proposeClientClaim(ctx, m, s, patch):
-	case reason == gateway.WrongType && err == nil && proposeScopeClaim(m, jwt, s, patch):
-	case reason == gateway.BadSignature && patch["signing_alg"] == nil && l.mayNameAlg(m, refusal):
+	case reason == core.WrongType && err == nil && proposeScopeClaim(m, jwt, s, patch):
+	case reason == core.BadSignature && patch["signing_alg"] == nil && l.mayNameAlg(m, refusal):
 		m.SigningAlg = jwt.Header.Alg
 		patch["signing_alg"] = jwt.Header.Alg
-	case reason == gateway.LifetimeExceeded:
+	case reason == core.LifetimeExceeded:
 		claims, _, _ := l.r.IntrospectToken(ctx, l.v, m, token)
 		if err == nil {
 			claims = &jwt.Claims
@@ -387,15 +387,15 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 		m.MaxTokenLifetime = max(day, min(days*day, century))
 		patch["max_token_lifetime"] = m.MaxTokenLifetime
 	case err != nil:
-		unclaimed := reason == gateway.Malformed || reason == gateway.UnknownIssuer
+		unclaimed := reason == core.Malformed || reason == core.UnknownIssuer
 		if !unclaimed || !canIntrospect(l.connector) || patch["token_handling"] != nil {
 			return false
 		}
 		return l.proposeRule(m, patch, token, l.secondToken(ctx, s))
-	case reason == gateway.UnknownIssuer && jwt.Claims.Issuer != "":
+	case reason == core.UnknownIssuer && jwt.Claims.Issuer != "":
 		m.FurtherIssuers = append(m.FurtherIssuers, jwt.Claims.Issuer)
 		patch["further_issuers"] = m.FurtherIssuers
-	case reason == gateway.UnknownIssuer:
+	case reason == core.UnknownIssuer:
 		m.JwtsWithoutIss = true
 		patch["jwts_without_iss"] = true
 		if found, _ := l.introspect(ctx, token); found.Active { // a JWT that does not even name its issuer is no more than a handle
@@ -403,7 +403,7 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 			patch["self_validate_jwt"] = false
 		}
 	case !switched && (m.GetIntrospect() || canIntrospect(l.connector)):
-		mayTellMore := slices.Contains([]gateway.Reason{gateway.UnknownKey, gateway.BadSignature, gateway.Malformed, gateway.WrongType}, reason)
+		mayTellMore := slices.Contains([]core.Reason{core.UnknownKey, core.BadSignature, core.Malformed, core.WrongType}, reason)
 		if !m.GetIntrospect() && !mayTellMore {
 			return false
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/verify"
 )
 
@@ -57,10 +57,10 @@ func (l *life) readUserToken(ctx context.Context) bool {
 	default:
 		f := l.fail(step, adviceFor(l.user.token, first), "a gateway refuses her access token with %s", describeRefusal(first))
 		switch first.Reason {
-		case gateway.Expired, gateway.Revoked:
+		case core.Expired, core.Revoked:
 			f.Fix = "sign in again"
 			f.Command = l.checkWithUser()
-		case gateway.Inactive:
+		case core.Inactive:
 			f.Fix = introspectAll
 		default:
 			l.adviseOnToken(l.user.sample, first)
@@ -222,7 +222,7 @@ func (l *life) callAsUser(ctx context.Context) {
 	call.UsersOnly = true
 	first := l.judgeCall(ctx, l.user.token, call)
 	asksByParameter := len(TokenParameters(l.draft)) > 0
-	if first.Reason == gateway.WrongAudience && !asksByParameter {
+	if first.Reason == core.WrongAudience && !asksByParameter {
 		l.tryDefaultAudience(ctx, l.user.sample, call)
 	}
 
@@ -241,7 +241,7 @@ func (l *life) callAsUser(ctx context.Context) {
 	case needsMark && !canCompare:
 		f.Fix = "the check can propose user_marks only beside a machine's token; " + bringClient
 		f.Command = l.checkAgain(clientFlags)
-	case asksByParameter && l.hasNewParameters() && l.judgeCall(ctx, l.user.token, call).Reason == gateway.WrongAudience:
+	case asksByParameter && l.hasNewParameters() && l.judgeCall(ctx, l.user.token, call).Reason == core.WrongAudience:
 		f.Fix = "her authorization request needs the token_parameters too; save them, and sign in again"
 		f.Command = l.checkWithUser()
 	}
@@ -290,10 +290,10 @@ func (l *life) sendOtherTokens(ctx context.Context) {
 
 		verdict := l.judge(ctx, l.draft, other.token)
 		switch verdict.Reason {
-		case gateway.Unreachable, gateway.Internal:
+		case core.Unreachable, core.Internal:
 			l.skip("let the server answer an unknown token as inactive, or try again", "it is refused, but only with "+describeRefusal(verdict), other.step)
 			continue
-		case gateway.Expired, gateway.Revoked:
+		case core.Expired, core.Revoked:
 			l.skip(bringUser, "it is refused, but only with "+describeRefusal(verdict), other.step)
 			continue
 		}

@@ -33,7 +33,7 @@ var accessTokenTypes = []string{
 }
 
 // IsRefusal reports whether an error of IntrospectToken means that the server calls the token active, but that its response cannot be
-// read or is not about an access token. That is no outage, and gateway.ReasonOfCheck gives the reason.
+// read or is not about an access token. That is no outage, and core.ReasonOfCheck gives the reason.
 func IsRefusal(err error) bool {
 	return errors.Is(err, verify.ErrMalformed) || errors.Is(err, verify.ErrType)
 }

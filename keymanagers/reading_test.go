@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
 )
@@ -24,7 +24,7 @@ type habit struct {
 }
 
 type outcome struct {
-	Reason        gateway.Reason
+	Reason        core.Reason
 	Client, Scope string
 	IsUser        bool
 	IssuedAt      int64
@@ -37,9 +37,9 @@ var (
 	hydra        = Reading{UserMarks: []string{"sub"}, ScopeClaims: []string{"scp"}}
 	lemonLDAP    = Reading{UserMarks: []string{"sub"}, DefaultAudience: []string{"https://orders.example"}, FixedTokenLifetime: 600}
 	inAudience   = Reading{ClientClaims: []string{"aud"}}
-	wrongType    = outcome{Reason: gateway.WrongType}
-	malformed    = outcome{Reason: gateway.Malformed}
-	livesTooLong = outcome{Reason: gateway.LifetimeExceeded}
+	wrongType    = outcome{Reason: core.WrongType}
+	malformed    = outcome{Reason: core.Malformed}
+	livesTooLong = outcome{Reason: core.LifetimeExceeded}
 )
 
 const (
@@ -211,7 +211,7 @@ func TestTokensAreReadAsTheRecordSays(t *testing.T) {
 			t.Parallel()
 			c, err := h.read(t)
 			if err != nil {
-				assert.Equal(t, h.want, outcome{Reason: gateway.ReasonOfCheck(err)}, "%v", err)
+				assert.Equal(t, h.want, outcome{Reason: core.ReasonOfCheck(err)}, "%v", err)
 				return
 			}
 			assert.Equal(t, h.want, outcome{
@@ -250,7 +250,7 @@ func TestOnlyAccessTokensPassAmongAServersJWTs(t *testing.T) {
 		if tt.isAccessToken {
 			assert.NoError(t, err, tt.name)
 		} else if assert.Error(t, err, tt.name) {
-			assert.Equal(t, gateway.WrongType, gateway.ReasonOfCheck(err), tt.name)
+			assert.Equal(t, core.WrongType, core.ReasonOfCheck(err), tt.name)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"

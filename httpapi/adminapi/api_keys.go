@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -143,8 +143,8 @@ func (r *request) findTenantOfAPIKey(id string) string {
 
 // explainAPIKey explains whether a gateway would accept the API key in q.Token.
 func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
-	explain := func(reason gateway.Reason, needs ...string) explanation {
-		return explanation{Explanation: gateway.ExplainAPIKey(reason, strings.Join(needs, " ")).WithKeyScopes(q.api)}
+	explain := func(reason core.Reason, needs ...string) explanation {
+		return explanation{Explanation: core.ExplainAPIKey(reason, strings.Join(needs, " ")).WithKeyScopes(q.api)}
 	}
 
 	address, err := netip.ParseAddr(q.Address)
@@ -154,7 +154,7 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 
 	hash, ok := match.HashKeyOf(r.tenant, q.Token)
 	if !ok {
-		return explain(gateway.Malformed), nil
+		return explain(core.Malformed), nil
 	}
 	row, err := r.view.APIKey(r.tenant, hash.ID())
 	if err != nil {
@@ -162,13 +162,13 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	}
 
 	if revocation := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); revocation.Seq > row.GetHead() {
-		e := explain(gateway.Revoked)
+		e := explain(core.Revoked)
 		e.Seq = revocation.Seq
 		return e, nil
 	}
 	k := applications.PublishedAPIKey(row)
 	if !k.Matches(r.tenant, hash) {
-		return explain(gateway.UnknownAPIKey), nil
+		return explain(core.UnknownAPIKey), nil
 	}
 
 	if err := q.loadSubscriptions(r.view, new(k.Caller())); err != nil {
@@ -177,7 +177,7 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	use := match.APIKeyUse{API: q.api, Request: q.apiRequest(), Address: address, Audience: q.Audience, Now: a.Now().Unix()}
 	_, needs, verdict := q.rules.CheckAPIKey(k, use)
 
-	e := explain(gateway.Reason(verdict), needs...)
+	e := explain(core.Reason(verdict), needs...)
 	switch {
 	case verdict == match.WrongNetwork:
 		return e.withDetail("the key's networks are %s", strings.Join(row.GetNetworks(), ", ")), nil

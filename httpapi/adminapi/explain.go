@@ -10,7 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/outside"
@@ -22,7 +22,7 @@ import (
 
 // explanation is the response of the explain endpoint: why a gateway would accept or reject a token now.
 type explanation struct {
-	gateway.Explanation
+	core.Explanation
 	Seq          uint64 `json:"seq,omitempty"` // of the revocation that covers the token
 	AppliedIndex uint64 `json:"applied_index"`
 }
@@ -72,16 +72,16 @@ func (q *explainQuery) apiRequest() match.Request {
 }
 
 // explainRefusal returns the explanation for a rejected token. needs lists the required scopes.
-func (q *explainQuery) explainRefusal(reason gateway.Reason, needs ...string) explanation {
+func (q *explainQuery) explainRefusal(reason core.Reason, needs ...string) explanation {
 	name := ""
 	if q.manager != nil {
 		name = q.manager.Name
 	}
-	return explanation{Explanation: gateway.ExplainRefused(reason, name, strings.Join(needs, " "), q.api)}
+	return explanation{Explanation: core.ExplainRefused(reason, name, strings.Join(needs, " "), q.api)}
 }
 
 func (q *explainQuery) explainAcceptance() explanation {
-	return explanation{Explanation: gateway.ExplainAccepted(q.rules, q.tenant, q.Token, q.manager)}
+	return explanation{Explanation: core.ExplainAccepted(q.rules, q.tenant, q.Token, q.manager)}
 }
 
 // withDetail returns e with detail appended to its message.
@@ -129,7 +129,7 @@ func (a *api) handleExplain(r *request) error {
 		return err
 	}
 	if !answer.Accepted && q.api != nil && q.api.IsPublic(q.apiRequest()) {
-		answer = explanation{Explanation: gateway.ExplainAnonymous()}
+		answer = explanation{Explanation: core.ExplainAnonymous()}
 	}
 
 	answer = q.addDeprecation(answer, r.now())
@@ -141,7 +141,7 @@ func (a *api) handleExplain(r *request) error {
 func (q *explainQuery) addDeprecation(e explanation, now time.Time) explanation {
 	switch {
 	case q.api.HasEnded(now):
-		return q.explainRefusal(gateway.APISunset)
+		return q.explainRefusal(core.APISunset)
 	case q.api == nil || !e.Accepted:
 	case q.api.Deprecation.Sunset != 0:
 		e.Detail += "; but the API is deprecated, and ends at " + time.Unix(q.api.Deprecation.Sunset, 0).UTC().Format(time.RFC3339)
@@ -199,10 +199,10 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 
 func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if q.API != "" && q.api == nil {
-		return q.explainRefusal(gateway.UnknownAPI), nil
+		return q.explainRefusal(core.UnknownAPI), nil
 	}
 	if len(q.Token) > verify.MaxSize {
-		return q.explainRefusal(gateway.Malformed).withDetail("it is too large; a token may have %d bytes", verify.MaxSize), nil
+		return q.explainRefusal(core.Malformed).withDetail("it is too large; a token may have %d bytes", verify.MaxSize), nil
 	}
 	if r.isAPIKey(q.Token) {
 		return a.explainAPIKey(r, q)
@@ -215,9 +215,9 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if err != nil {
 		if q.manager = q.rules.ByForm(r.tenant, q.Token); q.manager == nil {
 			if alg := verify.UnsupportedAlg(err); alg != "" {
-				return q.explainRefusal(gateway.Malformed).withDetail("it is signed with %s, which is not supported", alg), nil
+				return q.explainRefusal(core.Malformed).withDetail("it is signed with %s, which is not supported", alg), nil
 			}
-			return q.explainRefusal(gateway.Malformed).withDetail("it is neither a signed JWT in compact form nor an opaque token of this server, and no key manager's token handling fits it"), nil
+			return q.explainRefusal(core.Malformed).withDetail("it is neither a signed JWT in compact form nor an opaque token of this server, and no key manager's token handling fits it"), nil
 		}
 		return a.explainByIntrospection(r, q), nil
 	}
@@ -234,7 +234,7 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 // findCaller loads the subscribers that a gateway would look up for the token, and follows them as it does.
 func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller, error) {
 	var change match.Change
-	token := gateway.TokenOf(c)
+	token := core.TokenOf(c)
 	refs := []state.ClientRef{{Tenant: q.tenant, KeyManager: q.manager.ID, ID: c.ClientID}}
 	for _, client := range append([]string{c.RootClient}, token.Behind...) {
 		ref := state.ClientRef{Tenant: q.tenant, KeyManager: q.manager.ID, ID: client}
@@ -256,7 +256,7 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 	if err != nil {
 		return match.Caller{}, err
 	}
-	isUser := func() bool { return gateway.StandsForUser(c, q.manager.Own) }
+	isUser := func() bool { return core.StandsForUser(c, q.manager.Own) }
 	caller := rules.FindCaller(q.tenant, q.manager, token, isUser)
 	return caller, q.loadSubscriptions(v, &caller)
 }
@@ -297,16 +297,16 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
-	if err := gateway.CheckNames(c.Subject, c.ClientID); err != nil {
-		return q.explainRefusal(gateway.Malformed).withDetail("%s", err)
+	if err := core.CheckNames(c.Subject, c.ClientID); err != nil {
+		return q.explainRefusal(core.Malformed).withDetail("%s", err)
 	}
 
 	caller, err := q.findCaller(v, c)
 	if err != nil {
-		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
+		return q.explainRefusal(core.Unreachable).withDetail("%s", err)
 	}
 	if caller.IsSuspended {
-		return q.explainRefusal(gateway.Revoked).withDetail("its client's application is suspended; enable that, or give it an owner or a group")
+		return q.explainRefusal(core.Revoked).withDetail("its client's application is suspended; enable that, or give it an owner or a group")
 	}
 
 	check := match.AudienceCheck{
@@ -314,9 +314,9 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	}
 	if !q.rules.AcceptsAudience(check) {
 		if len(c.Audience) == 0 && !q.manager.Own {
-			return q.explainRefusal(gateway.WrongAudience).withDetail("the token has no audience; ask its server for one, or set the key manager's default_audience")
+			return q.explainRefusal(core.WrongAudience).withDetail("the token has no audience; ask its server for one, or set the key manager's default_audience")
 		}
-		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", c.Audience)
+		return q.explainRefusal(core.WrongAudience).withDetail("the token's aud is %q", c.Audience)
 	}
 
 	if q.api == nil {
@@ -324,15 +324,15 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	}
 	if verdict := q.rules.CheckSubscription(q.api, &caller); verdict != match.Allowed {
 		if verdict == match.NotSubscribed && !q.api.Subscription.Required {
-			return q.explainRefusal(gateway.NotSubscribed).withDetail("%s", caller.ExplainOutsider())
+			return q.explainRefusal(core.NotSubscribed).withDetail("%s", caller.ExplainOutsider())
 		}
-		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q, a %s key", c.ClientID, caller.KeyType())
+		return q.explainRefusal(core.Reason(verdict)).withDetail("the token's client is %q, a %s key", c.ClientID, caller.KeyType())
 	}
 
 	request := q.apiRequest()
-	request.User = gateway.StandsForUser(c, q.manager.Own)
+	request.User = core.StandsForUser(c, q.manager.Own)
 	if needs, verdict := q.api.CheckScopes(q.rules.CountScopes(q.api, &caller), request); verdict != match.Allowed {
-		refusal := q.explainRefusal(gateway.Reason(verdict), needs...)
+		refusal := q.explainRefusal(core.Reason(verdict), needs...)
 		if _, unlimited := q.api.CheckScopes(caller.Scope, request); unlimited == match.Allowed {
 			return refusal.withDetail("the token has the scope, but its subscription to this API does not give it")
 		}
@@ -365,7 +365,7 @@ func (q *explainQuery) repeatsContext() bool {
 func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {
 	q.manager = q.rules.Manager(r.tenant, match.Resident)
 	if verdict := q.rules.CheckAccess(q.manager, nil); verdict != match.Allowed {
-		return q.explainRefusal(gateway.Reason(verdict)), nil
+		return q.explainRefusal(core.Reason(verdict)), nil
 	}
 	s, err := a.Introspector.SubjectOf(r.view, q.Token)
 	if err != nil {
@@ -373,11 +373,11 @@ func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {
 	}
 	if s == nil || s.Tenant != r.tenant {
 		q.manager = nil
-		return q.explainRefusal(gateway.Inactive).withDetail("it is unknown, expired or revoked, or its client is disabled"), nil
+		return q.explainRefusal(core.Inactive).withDetail("it is unknown, expired or revoked, or its client is disabled"), nil
 	}
 
 	if verdict := q.rules.CheckAccess(q.manager, q.api); verdict != match.Allowed {
-		return q.explainRefusal(gateway.Reason(verdict)), nil
+		return q.explainRefusal(core.Reason(verdict)), nil
 	}
 	return q.checkAPIRules(r.view, s.Claims, s.Bound), nil
 }
@@ -385,22 +385,22 @@ func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {
 func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanation, error) {
 	switch verdict := q.rules.CheckAccess(q.manager, q.api); {
 	case verdict == match.UnknownIssuer:
-		return q.explainRefusal(gateway.UnknownIssuer).withTenantHint(r, t.Claims.Issuer), nil
+		return q.explainRefusal(core.UnknownIssuer).withTenantHint(r, t.Claims.Issuer), nil
 	case verdict != match.Allowed:
-		return q.explainRefusal(gateway.Reason(verdict)), nil
+		return q.explainRefusal(core.Reason(verdict)), nil
 	}
 
 	switch former, refusal, err := a.Introspector.FormerToken(r.view, q.Token); {
 	case err != nil:
 		return explanation{}, err
 	case refusal != "":
-		return q.explainRefusal(gateway.Inactive).withDetail("a key in former_keys has signed it, but %s", refusal), nil
+		return q.explainRefusal(core.Inactive).withDetail("a key in former_keys has signed it, but %s", refusal), nil
 	case former != nil:
 		return q.checkAPIRules(r.view, former.Claims, former.Bound), nil
 	}
 
 	reason, err := a.verifyJWT(r, q, t)
-	canRefresh := reason == gateway.UnknownKey && !q.manager.Own && a.RefreshKeys != nil
+	canRefresh := reason == core.UnknownKey && !q.manager.Own && a.RefreshKeys != nil
 	if canRefresh && a.RefreshKeys(r.ctx, q.manager.Tenant, q.manager.Name) == nil {
 		latestView, viewErr := a.View(r.ctx, state.Linearizable)
 		if viewErr != nil {
@@ -413,9 +413,9 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 		return explanation{}, err
 	}
 
-	lacksOwnKey := reason == gateway.UnknownKey && q.manager.Own
+	lacksOwnKey := reason == core.UnknownKey && q.manager.Own
 	if k := r.view.SigningKey(r.tenant, t.Header.KeyID); lacksOwnKey && k != nil && k.GetStatus() == "revoked" {
-		e := q.explainRefusal(gateway.Revoked).withDetail("its signing key was revoked")
+		e := q.explainRefusal(core.Revoked).withDetail("its signing key was revoked")
 		e.Rule = "signing_key"
 		return e, nil
 	}
@@ -435,7 +435,7 @@ func (q *explainQuery) checkClaims(r *request, c *verify.Claims) explanation {
 	q.claims = c
 
 	if detail, seq := findRevocation(r.view, r.tenant, q.manager, c); detail != "" {
-		e := q.explainRefusal(gateway.Revoked).withDetail("%s", detail)
+		e := q.explainRefusal(core.Revoked).withDetail("%s", detail)
 		e.Seq = seq
 		return e
 	}
@@ -446,32 +446,32 @@ func (q *explainQuery) checkClaims(r *request, c *verify.Claims) explanation {
 // accept or reject the token.
 func (a *api) explainByIntrospection(r *request, q *explainQuery) explanation {
 	if verdict := q.rules.CheckAccess(q.manager, q.api); verdict != match.Allowed {
-		return q.explainRefusal(gateway.Reason(verdict))
+		return q.explainRefusal(core.Reason(verdict))
 	}
 	row := q.record(r.view, q.manager.Name)
 	claims, active, err := a.KeyManagers.IntrospectToken(r.ctx, r.view, row, q.Token)
 	switch {
 	case keymanagers.IsRefusal(err):
-		return q.explainRefusal(gateway.ReasonOfCheck(err)).withDetail("%s", err)
+		return q.explainRefusal(core.ReasonOfCheck(err)).withDetail("%s", err)
 	case err != nil: // safe to show: it has only the operation and the server's message
-		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
+		return q.explainRefusal(core.Unreachable).withDetail("%s", err)
 	case !active:
-		return q.explainRefusal(gateway.Inactive)
+		return q.explainRefusal(core.Inactive)
 	}
 	if err := keymanagers.LifetimeOf(row).Check(claims, r.now().Unix()); err != nil {
-		return q.explainRefusal(gateway.LifetimeExceeded).withDetail("%s", err)
+		return q.explainRefusal(core.LifetimeExceeded).withDetail("%s", err)
 	}
 	return q.checkClaims(r, claims)
 }
 
 // verifyJWT validates a JWT as a gateway would, and returns the reason if the token is rejected. An error
 // with an empty reason means that this node could not run the check.
-func (a *api) verifyJWT(r *request, q *explainQuery, t *verify.Token) (gateway.Reason, error) {
+func (a *api) verifyJWT(r *request, q *explainQuery, t *verify.Token) (core.Reason, error) {
 	form, err := a.publishedManager(r, q)
 	if err != nil {
 		return "", err
 	}
-	return gateway.Check(t, q.manager, form, time.UnixMilli(max(a.Now().UnixMilli(), r.view.Clock())))
+	return core.Check(t, q.manager, form, time.UnixMilli(max(a.Now().UnixMilli(), r.view.Clock())))
 }
 
 // publishedManager returns the description of a key manager that gateways receive, including its public keys.

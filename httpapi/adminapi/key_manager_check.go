@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -122,9 +122,9 @@ func (a *api) newJudge() keymanagers.Judge {
 			return keymanagers.Verdict{}, err
 		case q.manager != nil && q.manager.Name != m.GetName():
 			return keymanagers.Verdict{
-				Reason: gateway.UnknownIssuer, Detail: "gateways take it for a token of the key manager " + q.manager.Name,
+				Reason: core.UnknownIssuer, Detail: "gateways take it for a token of the key manager " + q.manager.Name,
 			}, nil
-		case e.Reason == gateway.WrongAudience && call == nil:
+		case e.Reason == core.WrongAudience && call == nil:
 			if isNamed, err := hasAPIFor(v, tenant, m, q.claims.Audience); isNamed || err != nil {
 				return keymanagers.Verdict{Accepted: true, Detail: "it passes only at an API with its audience", Claims: q.claims}, err
 			}

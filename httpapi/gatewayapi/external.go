@@ -11,7 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -42,8 +42,8 @@ type introspection struct {
 	Claims  json.RawMessage `json:"claims,omitempty"`
 	ForUser bool            `json:"for_user,omitempty"`
 	// Reason and Detail say why a token is refused although its server calls it active.
-	Reason gateway.Reason `json:"reason,omitempty"`
-	Detail string         `json:"detail,omitempty"`
+	Reason core.Reason `json:"reason,omitempty"`
+	Detail string      `json:"detail,omitempty"`
 }
 
 // maxClaims limits introspection.Claims in bytes, so that a gateway can read the response.
@@ -106,7 +106,7 @@ func (a *api) handleIntrospect(c *fasthttp.RequestCtx, v *state.View, m *state.K
 	}
 	c.Response.Header.Set("Cache-Control", "no-store")
 	if err != nil {
-		return httpapi.WriteJSON(c, fasthttp.StatusOK, introspection{Reason: gateway.ReasonOfCheck(err), Detail: err.Error()})
+		return httpapi.WriteJSON(c, fasthttp.StatusOK, introspection{Reason: core.ReasonOfCheck(err), Detail: err.Error()})
 	}
 	if !active {
 		return httpapi.WriteJSON(c, fasthttp.StatusOK, introspection{})

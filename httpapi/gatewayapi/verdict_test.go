@@ -25,7 +25,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tokens"
@@ -35,7 +35,7 @@ import (
 type validatorPair struct {
 	*testEnv
 	node    *tokens.Introspector
-	gateway *gateway.Gateway
+	gateway *core.Gateway
 	key     *ecdsa.PrivateKey
 	kid     string
 }
@@ -95,7 +95,7 @@ func (j *validatorPair) startGateway(t testing.TB) {
 
 	credential := j.testEnv.mustCreateGateway("edge")
 	head := j.fsm.View().Head()
-	j.gateway, err = gateway.New(gateway.Config{
+	j.gateway, err = core.New(core.Config{
 		Audience:   []string{"*"}, // introspection at a node does not check the audience
 		Nodes:      []string{"http://" + ln.Addr().String()},
 		Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Hour,
@@ -140,15 +140,15 @@ func (j *validatorPair) payload() string {
 
 // validateBoth reports whether the node and the gateway accept token. A key-bound token counts as valid,
 // because only the gateway requires its proof here.
-func (j *validatorPair) validateBoth(t testing.TB, token string) (node, gate bool, reason gateway.Reason) {
+func (j *validatorPair) validateBoth(t testing.TB, token string) (node, gate bool, reason core.Reason) {
 	t.Helper()
 	answer, err := j.node.Introspect(j.fsm.View(), &tokens.Caller{}, token)
 	require.NoError(t, err)
-	_, err = j.gateway.Validate(t.Context(), gateway.Request{Token: token})
+	_, err = j.gateway.Validate(t.Context(), core.Request{Token: token})
 	if err != nil {
-		reason = gateway.ReasonOf(err)
+		reason = core.ReasonOf(err)
 	}
-	return answer.Active, err == nil || reason == gateway.Bound, reason
+	return answer.Active, err == nil || reason == core.Bound, reason
 }
 
 // assertAgreement checks that the node and the gateway agree on token, and returns their result. It tries
@@ -157,9 +157,9 @@ func (j *validatorPair) assertAgreement(t testing.TB, token string) bool {
 	t.Helper()
 	for range 2 {
 		node, gate, reason := j.validateBoth(t, token)
-		require.NotEqual(t, gateway.Internal, reason, token)
-		require.NotEqual(t, gateway.NotSynced, reason)
-		require.NotEqual(t, gateway.Stale, reason)
+		require.NotEqual(t, core.Internal, reason, token)
+		require.NotEqual(t, core.NotSynced, reason)
+		require.NotEqual(t, core.Stale, reason)
 		if node == gate {
 			return node
 		}

@@ -127,9 +127,9 @@ func (o options) neededPrograms() []string {
 	case o.regions != "", o.acts:
 		return []string{o.bin}
 	case o.page:
-		return []string{o.bin, o.testBinary("gateway")}
+		return []string{o.bin, o.testBinary("core")}
 	}
-	return []string{o.bin, o.ceiling, o.testBinary("gateway"), o.testBinary("logstore"), o.testBinary("fsm"), o.testBinary("server")}
+	return []string{o.bin, o.ceiling, o.testBinary("core"), o.testBinary("logstore"), o.testBinary("fsm"), o.testBinary("server")}
 }
 
 func (o options) isValid() bool {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/apis/counts"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -86,7 +86,7 @@ func (s *testbed) prepareMetered(ctx context.Context) (runner, error) {
 // planBed has five gateways of the Go SDK, spread over three nodes, and an API for each kind of limit.
 type planBed struct {
 	*threeNodes
-	gateways []*gateway.Gateway
+	gateways []*core.Gateway
 }
 
 func (b *planBed) startAll(ctx context.Context) error {
@@ -111,7 +111,7 @@ func (b *planBed) startAll(ctx context.Context) error {
 
 	credentials, err := b.register(ctx, planGateways)
 	for i, c := range credentials {
-		g, err := gateway.New(gateway.Config{
+		g, err := core.New(core.Config{
 			Nodes: []string{b.c.Nodes[i%len(b.c.Nodes)].Base}, Audience: []string{"*"}, Logger: slog.New(slog.DiscardHandler),
 			Credential: func(context.Context) (string, error) { return c.Credential, nil },
 		})
@@ -128,7 +128,7 @@ func (b *planBed) startAll(ctx context.Context) error {
 }
 
 // subscribe returns the request of a new client that has a subscription to an API.
-func (b *planBed) subscribe(ctx context.Context, api string) (r gateway.Request, err error) {
+func (b *planBed) subscribe(ctx context.Context, api string) (r core.Request, err error) {
 	node := b.c.Nodes[0]
 	client, err := node.CreateClient(ctx, jwtClient("partner-"+strings.ToLower(rand.Text()), "ES256"))
 	if err != nil {
@@ -143,7 +143,7 @@ func (b *planBed) subscribe(ctx context.Context, api string) (r gateway.Request,
 }
 
 // awaitAdmission waits until all gateways would admit r, and counts nothing.
-func (b *planBed) awaitAdmission(ctx context.Context, r gateway.Request) error {
+func (b *planBed) awaitAdmission(ctx context.Context, r core.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	return proc.RetryUntil(ctx, "the gateways to know a subscription", func(ctx context.Context) (err error) {
@@ -202,7 +202,7 @@ func (b *planBed) send(ctx context.Context, o offer) (admitted int, err error) {
 	for i := range o.perSecond * int(o.long.Seconds()) {
 		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(o.perSecond))))
 		_, err := b.gateways[o.turns[i%len(o.turns)]].Validate(ctx, r)
-		switch refusal, _ := errors.AsType[*gateway.Refusal](err); {
+		switch refusal, _ := errors.AsType[*core.Refusal](err); {
 		case err == nil:
 			admitted++
 		case refusal == nil || refusal.Limit == nil:
@@ -219,7 +219,7 @@ func (b *planBed) prepareSubscribers(ctx context.Context) (runner, error) {
 	if err := b.startAll(ctx); err != nil {
 		return nil, err
 	}
-	requests := make([]gateway.Request, 10_000)
+	requests := make([]core.Request, 10_000)
 	if b.s.o.small {
 		requests = requests[:100]
 	}
@@ -239,7 +239,7 @@ func (b *planBed) prepareSubscribers(ctx context.Context) (runner, error) {
 }
 
 // measureSubscribers lets every subscriber call each two seconds, counts the commands for that, and then waits until all are idle.
-func (b *planBed) measureSubscribers(ctx context.Context, requests []gateway.Request) (loadgen.Metrics, error) {
+func (b *planBed) measureSubscribers(ctx context.Context, requests []core.Request) (loadgen.Metrics, error) {
 	last, err := b.subscribe(ctx, "quota")
 	if err = errors.Join(err, b.awaitAdmission(ctx, last)); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -38,7 +38,7 @@ func (s *testbed) measureGateway(ctx context.Context, v *runningServer, client p
 	}
 
 	before, begun := liveHeap(), time.Now()
-	g, err := gateway.New(gateway.Config{
+	g, err := core.New(core.Config{
 		Nodes:      []string{v.ready.URL},
 		Credential: func(context.Context) (string, error) { return credential.Credential, nil },
 	})
@@ -51,7 +51,7 @@ func (s *testbed) measureGateway(ctx context.Context, v *runningServer, client p
 	go func() { done <- g.Run(ctx) }()
 	defer func() { stop(); err = errors.Join(err, <-done) }()
 	if err := proc.RetryUntil(ctx, "the gateway to hold every revocation", func(context.Context) error {
-		if st := g.Status(); st.State != gateway.Synced || st.Counts.Revocations < n {
+		if st := g.Status(); st.State != core.Synced || st.Counts.Revocations < n {
 			return fmt.Errorf("it has %d: %s", st.Counts.Revocations, st.Problem)
 		}
 		return nil
@@ -65,7 +65,7 @@ func (s *testbed) measureGateway(ctx context.Context, v *runningServer, client p
 
 	h, begun := loadgen.NewHistogram(), time.Now()
 	for last := begun; last.Sub(begun) < s.o.long/4; {
-		if _, err := g.Validate(ctx, gateway.Request{Token: token}); err != nil {
+		if _, err := g.Validate(ctx, core.Request{Token: token}); err != nil {
 			return nil, err
 		}
 		now := time.Now()

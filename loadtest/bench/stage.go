@@ -282,12 +282,12 @@ func (s *testbed) runProgramOn(ctx context.Context, cores []int, bin string, arg
 	return out.Bytes(), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), pinned
 }
 
-// prepareGatewayBenchmark returns the setup function for the named Go benchmark in internal/gateway. The benchmark runs
+// prepareGatewayBenchmark returns the setup function for the named Go benchmark in internal/gateway/core. The benchmark runs
 // on the CPU core that is reserved for the servers under test.
 func (s *testbed) prepareGatewayBenchmark(name string) func(context.Context) (runner, error) {
 	return func(context.Context) (runner, error) {
 		return func(ctx context.Context) (loadgen.Metrics, error) {
-			return s.goBenchmark(ctx, []int{s.serverCore}, s.o.long/2, "gateway", name)
+			return s.goBenchmark(ctx, []int{s.serverCore}, s.o.long/2, "core", name)
 		}, nil
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -74,7 +74,7 @@ func (t *threeNodes) prepareTreeStops(ctx context.Context) (runner, error) {
 
 // measure builds and stops the trees one after the other. nodes[0] gets the stops.
 func (b *treeStops) measure(ctx context.Context, nodes []*proc.Node) (m loadgen.Metrics, err error) {
-	witness, err := gateway.New(gateway.Config{
+	witness, err := core.New(core.Config{
 		Nodes: []string{nodes[1].Base}, Audience: []string{treeAudience},
 		Credential: func(context.Context) (string, error) { return b.witness.Credential, nil },
 	})
@@ -110,7 +110,7 @@ func (b *treeStops) measure(ctx context.Context, nodes []*proc.Node) (m loadgen.
 			return nil, fmt.Errorf("stop a tree: %w", err)
 		}
 		log.sent[receipt.Seq] = sent
-		if err := errors.Join(fl.awaitSeq(ctx, receipt.Seq), awaitDecision(ctx, witness, tree, gateway.Revoked)); err != nil {
+		if err := errors.Join(fl.awaitSeq(ctx, receipt.Seq), awaitDecision(ctx, witness, tree, core.Revoked)); err != nil {
 			return nil, err
 		}
 	}
@@ -154,11 +154,11 @@ func (b *treeStops) buildTree(ctx context.Context, nodes []*proc.Node) ([]string
 
 // awaitDecision waits until the gateway gives the reason want for the root of a tree. The gateway must then give
 // the same reason for every other token at once. An empty reason means that it accepts the token.
-func awaitDecision(ctx context.Context, g *gateway.Gateway, tree []string, want gateway.Reason) error {
+func awaitDecision(ctx context.Context, g *core.Gateway, tree []string, want core.Reason) error {
 	check := func(ctx context.Context, i int) error {
-		var got gateway.Reason
-		if _, err := g.Validate(ctx, gateway.Request{Token: tree[i]}); err != nil {
-			got = gateway.ReasonOf(err)
+		var got core.Reason
+		if _, err := g.Validate(ctx, core.Request{Token: tree[i]}); err != nil {
+			got = core.ReasonOf(err)
 		}
 		if got != want {
 			return fmt.Errorf("a gateway decides %q for token %d of a tree, not %q", got, i, want)

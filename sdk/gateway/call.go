@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // Call is a request that has passed all checks but that of its plan. Its methods are safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"time"
 
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // Config configures a [Gateway]. Nodes and a credential are required. All other fields have a usable zero value.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // Gateway checks tokens against a local copy of the cluster's keys and revocations. Create it with [New], and call

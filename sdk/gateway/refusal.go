@@ -1,7 +1,7 @@
 package gateway
 
 import (
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // Refusal is the error for a refused request. It is shared and must not be modified.

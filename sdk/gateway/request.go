@@ -3,7 +3,7 @@ package gateway
 import (
 	"net/http"
 
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // Request describes a token and the HTTP request that presented it. Token or APIKey is required, except for a public

@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // Status describes a gateway at one moment, for readiness checks and metrics.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -45,7 +45,7 @@ func (c *Client) listBin(at string) (records []string) {
 }
 
 // expectAtGateways checks a request at the running gateway, after a restart with its cache, and after one without.
-func (b *gatewayFixture) expectAtGateways(want map[gateway.Reason][]gateway.Request) {
+func (b *gatewayFixture) expectAtGateways(want map[core.Reason][]core.Request) {
 	b.t.Helper()
 	for round := range 3 {
 		testwait.Until(b.t, "the gateway has all events", func() bool { return b.g.Status().Head == b.node.LocalView().Head() })
@@ -160,14 +160,14 @@ func TestADeletedApplicationComesBack(t *testing.T) {
 	_, apiKey := b.newKey(&b.Client, b.app, object{"apis": []string{"orders"}})
 	revokedID, revoked := b.newKey(&b.Client, b.app, object{"apis": []string{"orders"}})
 	leakedID, leaked := b.newKey(&b.Client, b.app, object{"apis": []string{"orders"}})
-	atOrders := func() gateway.Request {
-		return gateway.Request{Token: client.askOwnToken(), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+	atOrders := func() core.Request {
+		return core.Request{Token: client.askOwnToken(), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
 	}
 	old := atOrders()
 	b.awaitReason("", old)
 	b.Await(200, "DELETE", b.app+"/api-keys/"+revokedID+"?wait=gateways&timeout=30", nil)
 	b.Await(204, "DELETE", b.app, nil)
-	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, apiKey}})
+	b.expectAtGateways(map[core.Reason][]core.Request{core.Revoked: {old, apiKey}})
 	b.Await(200, "POST", "/admin/v1/revocations", object{"api_key": leakedID})
 
 	told := b.runCLI("application", "undelete", path.Base(b.app)).err
@@ -175,9 +175,9 @@ func TestADeletedApplicationComesBack(t *testing.T) {
 	assert.NotContains(t, told, "resident")
 	assert.Len(t, b.Expect(200, "GET", b.app+"/keys", nil).JSON["items"], 1, "the client at the other server is deleted")
 	client.Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
-	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, revoked, leaked}, gateway.APIKeySuspended: {apiKey}})
+	b.expectAtGateways(map[core.Reason][]core.Request{core.Revoked: {old, revoked, leaked}, core.APIKeySuspended: {apiKey}})
 	b.Await(200, "PATCH", b.app, object{"enabled": true})
-	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, revoked, leaked}, "": {apiKey, atOrders()}})
+	b.expectAtGateways(map[core.Reason][]core.Request{core.Revoked: {old, revoked, leaked}, "": {apiKey, atOrders()}})
 	assert.Equal(t, false, client.Expect(200, "POST", "/oauth2/introspect", "token="+old.Token).JSON["active"])
 }
 
@@ -411,7 +411,7 @@ func TestADeletedAPIComesBack(t *testing.T) {
 	assert.Contains(t, b.Expect(409, "POST", "/admin/v1/apis/ledger/undelete", nil).Field("detail"), `role "boss"`)
 	b.create("roles", object{"name": "boss"})
 	b.undelete("/admin/v1/apis/ledger")
-	b.expectAtLedger("from before the deletion", gateway.Revoked, old)
+	b.expectAtLedger("from before the deletion", core.Revoked, old)
 	b.expectAtLedger("a new token", "", shop.getLedgerToken())
 }
 
@@ -531,9 +531,9 @@ func TestADeletedKeyManagerComesBack(t *testing.T) {
 	b := newGatewayFixture(t)
 	b.create("apis", object{"name": "bank", "key_managers": []string{"acme"}})
 	subscription := b.subscribe("bank", object{"key_manager": "acme", "client_id": "till"})
-	tokenAt := func(iat any) gateway.Request {
+	tokenAt := func(iat any) core.Request {
 		claims := object{"azp": "till", "iat": iat, "exp": time.Now().Unix() + 300}
-		return gateway.Request{API: "bank", Token: b.partners["acme"].Token("k1", claims)}
+		return core.Request{API: "bank", Token: b.partners["acme"].Token("k1", claims)}
 	}
 	old, untimed := tokenAt(time.Now().Unix()-5), tokenAt(nil)
 	b.awaitReason("", old)
@@ -543,7 +543,7 @@ func TestADeletedKeyManagerComesBack(t *testing.T) {
 	b.undelete("/admin/v1/apis/bank")
 	b.undelete("/admin/v1/key-managers/acme")
 	b.Expect(200, "GET", subscription, nil)
-	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, untimed}, "": {tokenAt(time.Now().Unix() + 2)}})
+	b.expectAtGateways(map[core.Reason][]core.Request{core.Revoked: {old, untimed}, "": {tokenAt(time.Now().Unix() + 2)}})
 }
 
 func TestTheUsersOfADeletedProviderKeepTheirSubjects(t *testing.T) {

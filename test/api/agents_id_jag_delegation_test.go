@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -40,11 +40,11 @@ func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 		token := taker.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
 		expectMembers(s.t, id+": the token", jwtClaims(s.t, token),
 			jsonObject{"act": jsonObject{"sub": taker.id, "act": jsonObject{"iss": s.issuer, "sub": id}}})
-		edge.awaitReason("", gateway.Request{Token: token})
+		edge.awaitReason("", core.Request{Token: token})
 
 		stop(id, jag)
 		expectMembers(s.t, id, taker.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON, jsonObject{"active": false})
-		edge.awaitReason(gateway.Revoked, gateway.Request{Token: token})
+		edge.awaitReason(core.Revoked, core.Request{Token: token})
 		expectTokenError(taker.Client, id, "invalid_grant", assertionForm(jag))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -402,7 +402,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		c.refresh = text(login, "refresh_token")
 		c.jag = s.web().Await(200, "POST", "/oauth2/token", idJAGForm(c.id, "audience", acme.BaseURL)).Field("access_token")
 		c.token = acme.Await(200, "POST", "/oauth2/token", assertionForm(c.jag)).Field("access_token")
-		edge.awaitReason("", gateway.Request{Token: c.token})
+		edge.awaitReason("", core.Request{Token: c.token})
 		return c
 	}
 	isActive := func(token string) bool {
@@ -412,7 +412,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	expectMembers(t, "token", jwtClaims(t, alice.token),
 		jsonObject{"iss": acme.BaseURL, "sub": s.userID("alice"), "aud": chatAPI, "scope": "read", "client_id": "editor"})
 	expectTokenError(receivers["globex"], "another tenant's ID-JAG", "invalid_grant", assertionForm(alice.jag))
-	edge.awaitReason(gateway.WrongType, gateway.Request{Token: alice.jag})
+	edge.awaitReason(core.WrongType, core.Request{Token: alice.jag})
 
 	var c chain
 	for user, end := range map[string]func(id string){
@@ -430,7 +430,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		end(id)
 		require.False(t, isActive(c.token), "%s: the user's token is active, or another user's token is not", user)
 		require.True(t, isActive(alice.token), "%s: the user's token is active, or another user's token is not", user)
-		edge.awaitReason(gateway.Revoked, gateway.Request{Token: c.token})
+		edge.awaitReason(core.Revoked, core.Request{Token: c.token})
 		expectTokenError(acme, user+": the ID-JAG", "invalid_grant", assertionForm(c.jag))
 		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.BaseURL))
 		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.BaseURL))

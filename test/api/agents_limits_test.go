@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -147,7 +147,7 @@ func testStopByAddress(t *testing.T, f agentFixture) {
 	for name, typed := range map[string]string{"heidi": "heidi", "ivan": "ivan@mail.example"} {
 		external, own := addUser(name, name+"@Mail.example", true)
 		f.stop("stops", jsonObject{"user": typed})
-		f.expectTokens(gateway.Revoked, external, own)
+		f.expectTokens(core.Revoked, external, own)
 	}
 	victim, _ := addUser("mallory", "victim@mail.example", false)
 	f.stop("stops", jsonObject{"user": "mallory"})

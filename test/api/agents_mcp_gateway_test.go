@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -125,7 +125,7 @@ func (f *mcpFixture) runGateway(t *testing.T) {
 	hurried, hurry := context.WithCancel(context.Background())
 	f.hurry = hurry
 	go func() {
-		done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log, Hurry: hurried.Done()})
+		done <- gatewayserver.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log, Hurry: hurried.Done()})
 		_ = in.Close()
 	}()
 	f.stop = cancel

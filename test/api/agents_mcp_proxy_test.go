@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -59,9 +59,9 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 
 	backend, err := url.Parse(f.backend)
 	require.NoError(t, err)
-	s, err := gateway.New(gateway.Config{
+	s, err := gatewayserver.New(gatewayserver.Config{
 		Check: g.Check, Status: g.Status, APIKeyHeaders: g.APIKeyHeaders, TrustedHops: 2,
-		Proxy: &gateway.ProxyConfig{Gateway: g, Backends: map[string]*url.URL{"shop": backend}},
+		Proxy: &gatewayserver.ProxyConfig{Gateway: g, Backends: map[string]*url.URL{"shop": backend}},
 	})
 	require.NoError(t, err)
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 )
@@ -38,23 +38,23 @@ func TestMCPServersAreValidated(t *testing.T) {
 
 	b.openToAll("shop")
 	token := b.partners["acme"].Token("k1", map[string]any{"aud": mcp + "/", "scp": "orders:read"})
-	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}
+	deletion := core.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}
 	for range 2 { // the second start reads the cache file
-		b.awaitReason(gateway.InsufficientScope, deletion)
-		b.checkDecision("the server-wide rule", gateway.Request{Token: token, API: "shop", Method: "GET", URL: mcp}, "")
-		b.checkDecision("an unknown call", gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp}, gateway.InsufficientScope)
-		b.checkDecision("another path", gateway.Request{Token: token, API: "shop", Method: "POST", URL: "/admin"}, gateway.UnknownOperation)
+		b.awaitReason(core.InsufficientScope, deletion)
+		b.checkDecision("the server-wide rule", core.Request{Token: token, API: "shop", Method: "GET", URL: mcp}, "")
+		b.checkDecision("an unknown call", core.Request{Token: token, API: "shop", Method: "POST", URL: mcp}, core.InsufficientScope)
+		b.checkDecision("another path", core.Request{Token: token, API: "shop", Method: "POST", URL: "/admin"}, core.UnknownOperation)
 		b.close()
 		b.startGateway()
 	}
-	b.awaitReason(gateway.InsufficientScope, deletion)
+	b.awaitReason(core.InsufficientScope, deletion)
 	explanation := b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "tool": "delete_order"})
 	here := b.g.Explain(t.Context(), deletion)
 	assert.Equal(t, "orders:read orders:admin", explanation.Field("scope"), explanation.Body)
 	assert.Equal(t, here.Detail, explanation.Field("detail"))
 	explanation = b.Await(200, "POST", "/admin/v1/explain", map[string]any{"token": token, "api": "shop", "mcp_method": "tools/call"})
 	assert.Equal(t, "bad_mcp_request", explanation.Field("reason"), "a call without a name: %s", explanation.Body)
-	metadata := b.g.BuildMetadata(gateway.MetadataRequest{Method: "GET", Path: gateway.MetadataPath})
+	metadata := b.g.BuildMetadata(core.MetadataRequest{Method: "GET", Path: core.MetadataPath})
 	var document struct {
 		Servers []string `json:"authorization_servers"`
 	}
@@ -65,7 +65,7 @@ func TestMCPServersAreValidated(t *testing.T) {
 
 	moved := b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"audience":"https://mcp.example.com/v2/"}`)
 	assert.Equal(t, "/v2", moved.Field("context"), "after a new address: %s", moved.Body)
-	b.awaitReason(gateway.WrongAudience, deletion)
+	b.awaitReason(core.WrongAudience, deletion)
 }
 
 func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {

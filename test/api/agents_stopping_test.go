@@ -14,7 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 func testStopAgent(t *testing.T, f agentFixture) {
@@ -29,7 +29,7 @@ func testStopAgent(t *testing.T, f agentFixture) {
 	all := []string{held, agent.ownToken(), child.exchange(held), grandchild.ownToken(), service.exchange(grandchild.ownToken())}
 	f.expectTokens("", all...)
 	f.stop("agents/runaway/stop", nil)
-	f.expectTokens(gateway.Revoked, all...)
+	f.expectTokens(core.Revoked, all...)
 	f.expectTokens("", user)
 	f.Expect(400, "PATCH", "/admin/v1/clients/runaway", `{"enabled":true}`)
 	f.Expect(409, "POST", "/admin/v1/agents/"+child.id+"/resume", nil)
@@ -38,7 +38,7 @@ func testStopAgent(t *testing.T, f agentFixture) {
 	}
 	f.Expect(200, "POST", "/admin/v1/agents/runaway/resume", nil)
 	f.expectTokens("", agent.ownToken())
-	f.expectTokens(gateway.Revoked, all...)
+	f.expectTokens(core.Revoked, all...)
 	child.expectNoTokens()
 	tree := f.Expect(200, "GET", "/admin/v1/agents/runaway/tree", nil)
 	assert.Equal(t, 6, strings.Count(tree.Body, `"status":"revoked"`), "the tree: %s", tree.Body)
@@ -52,14 +52,14 @@ func testStopPerson(t *testing.T, f agentFixture) {
 	all := []string{user, hers.ownToken(), hers.startChild().ownToken(), his.exchange(user), his.startChild().exchange(his.exchange(user))}
 	kept := []string{his.ownToken(), his.exchange(f.userToken(dave, "", his.id))}
 	f.stop("stops", map[string]any{"user": carol})
-	f.expectTokens(gateway.Revoked, all...)
+	f.expectTokens(core.Revoked, all...)
 	f.expectTokens("", kept...)
 	hers.expectNoTokens()
 	listed := f.Expect(200, "GET", "/admin/v1/agents?owner=carol", nil).Body
 	assert.Equal(t, 2, strings.Count(listed, `"stop_reason":"owner"`), "her agents")
 	assert.NotContains(t, listed, his.id, "her agents")
 	f.Expect(200, "PATCH", "/admin/v1/users/"+f.userID(dave), `{"enabled":false}`)
-	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[0]})
+	f.awaitReason(core.Revoked, core.Request{Token: kept[0]})
 	f.Expect(409, "POST", "/admin/v1/agents/of-dave/resume", nil)
 	his.expectNoTokens()
 }
@@ -78,11 +78,11 @@ func testStopTree(_ *testing.T, f agentFixture) {
 			return map[string]any{member: token}
 		}
 		f.stop("stops", target(branch))
-		f.expectTokens(gateway.Revoked, branch, leaf)
+		f.expectTokens(core.Revoked, branch, leaf)
 		f.expectTokens("", root, twig)
 		leaf = child.exchange(twig)
 		f.stop("stops", target(root))
-		f.expectTokens(gateway.Revoked, root, twig, leaf)
+		f.expectTokens(core.Revoked, root, twig, leaf)
 		f.expectTokens("", other)
 	}
 }
@@ -127,7 +127,7 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		external, derived := derive(tt.subject)
 		f.expectTokens("", derived...)
 		f.stop(tt.path, strings.ReplaceAll(tt.body, "$token", external))
-		f.expectTokens(gateway.Revoked, derived...)
+		f.expectTokens(core.Revoked, derived...)
 		agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(external, "subject_token_type", agentJWT))
 	}
 	f.expectTokens("", kept...)
@@ -140,8 +140,8 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		"subject_token_type", agentJWT)
 
 	f.Expect(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":false}`)
-	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[1]})
-	f.expectTokens(gateway.Revoked, kept...)
+	f.awaitReason(core.Revoked, core.Request{Token: kept[1]})
+	f.expectTokens(core.Revoked, kept...)
 }
 
 func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
@@ -166,19 +166,19 @@ func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
 	for user, body := range map[string]string{f.newPerson("frank"): `{"user":"frank"}`, f.newPerson("grace"): `{"token":"$token"}`} {
 		external, derived := derive(user)
 		f.stop("stops", strings.ReplaceAll(body, "$token", external))
-		f.expectTokens(gateway.Revoked, derived...)
+		f.expectTokens(core.Revoked, derived...)
 		agent.expectRefusal("invalid_grant", "/oauth2/token", newForm("grant_type", bearer, "assertion", external))
 	}
 
 	forged := agent.exchange(sign("alice", map[string]any{"iss": "", "sub": "first"}), "subject_token_type", agentJWT)
-	who, err := f.g.Validate(t.Context(), gateway.Request{Token: forged})
+	who, err := f.g.Validate(t.Context(), core.Request{Token: forged})
 	require.NoError(t, err, "another issuer names a local agent")
 	assert.Equal(t, "asserter https://idp.example|first", who.Actors, "another issuer names a local agent")
 
 	f.expectTokens("", kept...)
 	f.Expect(204, "DELETE", at, nil)
-	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[0]})
-	f.expectTokens(gateway.Revoked, kept...)
+	f.awaitReason(core.Revoked, core.Request{Token: kept[0]})
+	f.expectTokens(core.Revoked, kept...)
 }
 
 // TestAgentsOnThreeNodes is the small form of the benchmark propagation_tree_p99. It also lets agents exchange
@@ -194,20 +194,20 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 	for i := range 60 {
 		tree = append(tree, at(child, i).exchange(tree[i/8]))
 	}
-	var gateways []*gateway.Gateway
+	var gateways []*core.Gateway
 	for i, node := range nodes {
 		gateways = append(gateways, startGatewayAt(t, node, fmt.Sprint("edge", i), tree[0]))
 	}
-	expect := func(want gateway.Reason, all []string) {
+	expect := func(want core.Reason, all []string) {
 		t.Helper()
 		for n, g := range gateways {
 			for i, token := range all {
-				_, err := g.Validate(t.Context(), gateway.Request{Token: token})
+				_, err := g.Validate(t.Context(), core.Request{Token: token})
 				if want == "" {
 					require.NoError(t, err, "gateway %d, token %d", n, i)
 				} else {
 					require.Error(t, err, "gateway %d, token %d", n, i)
-					require.Equal(t, want, gateway.ReasonOf(err), "gateway %d, token %d", n, i)
+					require.Equal(t, want, core.ReasonOf(err), "gateway %d, token %d", n, i)
 				}
 			}
 		}
@@ -226,7 +226,7 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 	seen, _ := view.JSON["tokens"].([]any)
 	assert.Len(t, seen, len(tree))
 	stop("stops", map[string]any{"token": tree[0]})
-	expect(gateway.Revoked, tree)
+	expect(core.Revoked, tree)
 
 	var mu sync.Mutex
 	var issued []string
@@ -257,7 +257,7 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 	begun.Wait()
 	stop("agents/planner/stop", nil)
 	ended.Wait()
-	expect(gateway.Revoked, issued)
+	expect(core.Revoked, issued)
 	var all struct{ Agents []struct{ ID, Status string } }
 	err := json.Unmarshal([]byte(nodes[0].Await(200, "GET", "/admin/v1/agents/planner/tree", nil).Body), &all)
 	require.NoError(t, err)
@@ -268,10 +268,10 @@ func TestAgentsOnThreeNodes(t *testing.T) {
 }
 
 // startGatewayAt runs a gateway that polls one node, and waits until it accepts the token.
-func startGatewayAt(t *testing.T, node *Client, name, token string) *gateway.Gateway {
+func startGatewayAt(t *testing.T, node *Client, name, token string) *core.Gateway {
 	t.Helper()
 	credential := node.Await(201, "POST", "/admin/v1/gateways", map[string]any{"name": name}).Field("credential")
-	g, err := gateway.New(gateway.Config{
+	g, err := core.New(core.Config{
 		Nodes: []string{node.BaseURL}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Minute,
 	})
 	require.NoError(t, err)
@@ -279,7 +279,7 @@ func startGatewayAt(t *testing.T, node *Client, name, token string) *gateway.Gat
 	go func() { done <- g.Run(t.Context()) }()
 	t.Cleanup(func() { <-done })
 	eventually(t, func() bool {
-		_, err = g.Validate(t.Context(), gateway.Request{Token: token})
+		_, err = g.Validate(t.Context(), core.Request{Token: token})
 		return err == nil
 	}, func() string { return fmt.Sprint(err) })
 	return g

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
@@ -86,12 +86,12 @@ func (f agentFixture) introspect(token string) map[string]any {
 }
 
 // expectTokens checks what the node and the gateway say of tokens. It does not wait for the gateway.
-func (f agentFixture) expectTokens(want gateway.Reason, all ...string) {
+func (f agentFixture) expectTokens(want core.Reason, all ...string) {
 	f.t.Helper()
 	for i, token := range all {
-		got := f.reason(gateway.Request{Token: token})
-		if got == gateway.Inactive { // an opaque token that the gateway has not cached
-			got = gateway.Revoked
+		got := f.reason(core.Request{Token: token})
+		if got == core.Inactive { // an opaque token that the gateway has not cached
+			got = core.Revoked
 		}
 		active := f.introspect(token)["active"] == true
 		assert.Equal(f.t, want, got, "token %d", i)
@@ -115,7 +115,7 @@ func (f agentFixture) expectActors(token string, want ...string) {
 	for act, _ := f.introspect(token)["act"].(map[string]any); act != nil; act, _ = act["act"].(map[string]any) {
 		seen = append(seen, text(act, "sub"))
 	}
-	who, err := f.g.Validate(f.t.Context(), gateway.Request{Token: token})
+	who, err := f.g.Validate(f.t.Context(), core.Request{Token: token})
 	chain := strings.Join(want, " ")
 	require.NoError(f.t, err, "%v %v", seen, want)
 	assert.Equal(f.t, chain, who.Actors)
@@ -156,7 +156,7 @@ func TestAgents(t *testing.T) {
 	shared.close()
 	shared.audience = []string{"*"}
 	shared.startGateway()
-	shared.awaitReason("", gateway.Request{Token: agentFixture{shared}.newAgent("first", "alice", nil).ownToken()})
+	shared.awaitReason("", core.Request{Token: agentFixture{shared}.newAgent("first", "alice", nil).ownToken()})
 
 	for _, tt := range []struct {
 		name string
@@ -267,7 +267,7 @@ func testAgentEnd(t *testing.T, f agentFixture) {
 	assert.Equal(t, end, family.GetExpiresAt())
 
 	f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 100})
-	f.awaitReason(gateway.Revoked, gateway.Request{Token: next.Field("access_token")})
+	f.awaitReason(core.Revoked, core.Request{Token: next.Field("access_token")})
 	agent.ownToken()
 
 	got := f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 300})
@@ -408,7 +408,7 @@ func testRevokeParent(_ *testing.T, f agentFixture) {
 	child := middle.startChild()
 	above, below := top.ownToken(), []string{child.ownToken(), child.startChild().ownToken()}
 	f.stop("revocations", object{"client_id": middle.id})
-	f.expectTokens(gateway.Revoked, below...)
+	f.expectTokens(core.Revoked, below...)
 	f.expectTokens("", above, child.ownToken())
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -201,8 +201,8 @@ func TestURLsCompareByRFC3986(t *testing.T) {
 	got := client.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", resource)).JSON
 	token := text(got, "access_token")
 	assert.Equal(t, resource, audienceOf(t, got))
-	b.awaitReason("", gateway.Request{Token: token, API: "orders"})
-	b.checkDecision(resource, gateway.Request{Token: token, API: "orders"}, "")
+	b.awaitReason("", core.Request{Token: token, API: "orders"})
+	b.checkDecision(resource, core.Request{Token: token, API: "orders"}, "")
 	seen := server.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON
 	assert.Equal(t, resource, seen["aud"], "introspection of a token for %s", resource)
 	server.Await(200, "POST", "/oauth2/token",
@@ -359,10 +359,10 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 		b.webToken(status, "grant_type", exchange, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:"+kind)
 	}
 
-	b.awaitReason("", gateway.Request{Token: access, API: "web"})
+	b.awaitReason("", core.Request{Token: access, API: "web"})
 	userinfo := b.As("Bearer "+access).Await(200, "GET", "/oauth2/userinfo", nil).Body
 	for _, other := range []string{id, userinfo} {
-		b.awaitReason(gateway.WrongType, gateway.Request{Token: other, API: "web"})
+		b.awaitReason(core.WrongType, core.Request{Token: other, API: "web"})
 		b.As("Bearer "+other).Expect(401, "GET", "/oauth2/userinfo", nil)
 		exchangeAs(400, other, "access_token")
 		if isActive(other) {
@@ -376,7 +376,7 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	assert.True(t, isActive(access), "the access token is not active")
 
 	web.Await(200, "POST", "/oauth2/revoke", newForm("token", access))
-	b.awaitReason(gateway.Revoked, gateway.Request{Token: access, API: "web"})
+	b.awaitReason(core.Revoked, core.Request{Token: access, API: "web"})
 }
 
 // An API that was registered at one node is known at once at every node.

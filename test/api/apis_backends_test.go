@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
 )
@@ -36,7 +36,7 @@ func (s *fixture) runGatewayLoggingTo(log io.Writer, flags map[string]string) ma
 	ctx, cancel := context.WithCancel(context.Background())
 	out, in := io.Pipe()
 	done := make(chan error, 1)
-	go func() { done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log}) }()
+	go func() { done <- gatewayserver.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log}) }()
 	t.Cleanup(func() {
 		cancel()
 		assert.NoError(t, <-done)

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 func liveHeap() int64 {
@@ -143,10 +143,10 @@ func TestATestTokenForOneAPIWorksAtNoOther(t *testing.T) {
 
 		got := b.Expect(200, "POST", path, object{"api": mine})
 		assert.Equal(t, "mine", got.Field("scope"))
-		request := gateway.Request{API: mine, Method: "GET", URL: "/", Token: got.Field("access_token")}
+		request := core.Request{API: mine, Method: "GET", URL: "/", Token: got.Field("access_token")}
 		b.awaitReason("", request)
 		request.API = theirs
-		b.awaitReason(gateway.WrongAudience, request)
+		b.awaitReason(core.WrongAudience, request)
 		assert.Equal(t, "api", b.Expect(400, "POST", path, object{"api": "none"}).Field("field"))
 	}
 }

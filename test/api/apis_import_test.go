@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -30,9 +30,9 @@ func newImportFixture(t *testing.T) *gatewayFixture {
 	return b
 }
 
-func (b *gatewayFixture) expectAtTasks(want gateway.Reason, path, scope string) {
+func (b *gatewayFixture) expectAtTasks(want core.Reason, path, scope string) {
 	b.t.Helper()
-	request := gateway.Request{API: "tasks", Method: "POST", URL: "/v1" + path, Token: b.partners["acme"].Token("k1", object{"scp": scope})}
+	request := core.Request{API: "tasks", Method: "POST", URL: "/v1" + path, Token: b.partners["acme"].Token("k1", object{"scp": scope})}
 	b.awaitReason(want, request)
 	b.checkDecision(scope+" at "+path, request, want)
 }
@@ -41,15 +41,15 @@ func TestGatewaysEnforceAnImportedDocument(t *testing.T) {
 	t.Parallel()
 	b := newImportFixture(t)
 	b.Await(200, "POST", apiImports, object{"document": tasksDocument})
-	b.expectAtTasks(gateway.NotSubscribed, "/5", "run")
+	b.expectAtTasks(core.NotSubscribed, "/5", "run")
 	b.Await(200, "PATCH", "/admin/v1/apis/tasks", object{"subscription": "open"})
 	b.openToAll("tasks")
 	for range 2 { // the second time from the cache file
 		b.expectAtTasks("", "/5", "run")
 		b.expectAtTasks("", "/5:cancel", "stop run")
 		b.expectAtTasks("", "/5:cancel", "boss")
-		b.expectAtTasks(gateway.InsufficientScope, "/5:cancel", "run")
-		b.expectAtTasks(gateway.UnknownOperation, "/purge", "run stop boss")
+		b.expectAtTasks(core.InsufficientScope, "/5:cancel", "run")
+		b.expectAtTasks(core.UnknownOperation, "/purge", "run stop boss")
 		b.close()
 		b.startGateway()
 	}
@@ -110,7 +110,7 @@ func TestAnAPICanHaveThousandsOfOperations(t *testing.T) {
 	const last = "/projects/p/locations/l/collection1999/5:cancel"
 	for range 2 { // the second time from the cache file
 		b.expectAtTasks("", last, longScope+"run "+longScope+"area1999")
-		b.expectAtTasks(gateway.InsufficientScope, last, longScope+"run "+longScope+"area1998")
+		b.expectAtTasks(core.InsufficientScope, last, longScope+"run "+longScope+"area1998")
 		b.close()
 		b.startGateway()
 	}
@@ -118,7 +118,7 @@ func TestAnAPICanHaveThousandsOfOperations(t *testing.T) {
 	b.Await(200, "PUT", "/admin/v1/apis/tasks", strings.Replace(stored, "collection1500", "renamed", 1))
 	assert.Contains(t, b.Await(200, "GET", "/admin/v1/audit?limit=100", nil).Body, "/renamed/")
 	b.Await(200, "PATCH", "/admin/v1/apis/tasks", object{"enabled": false})
-	b.expectAtTasks(gateway.APIDisabled, last, longScope+"all")
+	b.expectAtTasks(core.APIDisabled, last, longScope+"all")
 }
 
 func TestEveryNodeTakesALargeImport(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
@@ -51,19 +51,19 @@ func TestAnOpenAPIAdmitsOnlyTheStrangersThatItNames(t *testing.T) {
 	b.subscribe("ledger", object{"client_id": "billing", "key_manager": "acme"})
 
 	b.expectAtLedger("our own", "", b.createMachine("own", nil).askOwnToken(), key, subscriber)
-	b.expectAtLedger("strangers", gateway.NotSubscribed, wiki, tokenOf("globex", "shop"))
+	b.expectAtLedger("strangers", core.NotSubscribed, wiki, tokenOf("globex", "shop"))
 	assert.Contains(t, b.Expect(200, "POST", "/admin/v1/explain", object{"token": wiki, "api": "ledger"}).Body, "open_to")
-	_, err := b.g.Validate(t.Context(), gateway.Request{Token: wiki, API: "ledger"})
+	_, err := b.g.Validate(t.Context(), core.Request{Token: wiki, API: "ledger"})
 	assert.ErrorContains(t, err, "open_to")
 
 	assert.Contains(t, b.Expect(400, "PATCH", ledgerPath, object{"open_to": []string{"acme"}}).Body, "any_audience")
 	b.Expect(200, "PATCH", ledgerPath, object{"open_to": []string{"acme"}, "any_audience": true})
 	b.expectAtLedger("named", "", wiki)
-	b.expectAtLedger("of another server", gateway.NotSubscribed, tokenOf("globex", "wiki"))
+	b.expectAtLedger("of another server", core.NotSubscribed, tokenOf("globex", "wiki"))
 
 	b.Expect(200, "PATCH", ledgerPath, object{"subscription": "approval"})
 	assert.NotContains(t, b.Expect(200, "PATCH", ledgerPath, object{"subscription": "open"}).JSON, "open_to")
-	b.expectAtLedger("opened again", gateway.NotSubscribed, wiki)
+	b.expectAtLedger("opened again", core.NotSubscribed, wiki)
 }
 
 func TestOpenToIsValidated(t *testing.T) {
@@ -95,7 +95,7 @@ func TestAnOpenAPIAdmitsPartnersOnlyIfItIsOpenedToThem(t *testing.T) {
 	staff := b.createDeveloper()
 	staffKey := staff.Expect(201, "POST", staff.createApp("Till")+"/api-keys", object{}).Field("key")
 
-	b.expectAtLedger("a partner", gateway.NotSubscribed, token, key)
+	b.expectAtLedger("a partner", core.NotSubscribed, token, key)
 	b.expectAtLedger("staff", "", staffKey)
 	pat.Expect(404, "GET", cataloguePath+"/ledger", nil)
 	b.create("apis", object{"name": "books", "subscription": "open", "audience": ledger})
@@ -108,7 +108,7 @@ func TestAnOpenAPIAdmitsPartnersOnlyIfItIsOpenedToThem(t *testing.T) {
 	b.Expect(200, "PATCH", ledgerPath, object{"partners": true})
 	b.expectAtLedger("opened", "", token, key)
 	b.Expect(200, "PATCH", ledgerPath, object{"partners": false})
-	b.expectAtLedger("closed again", gateway.NotSubscribed, token, key)
+	b.expectAtLedger("closed again", core.NotSubscribed, token, key)
 
 	b.subscribe("books", object{"application": path.Base(app)})
 	client.getLedgerToken()

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -239,8 +239,8 @@ func TestAPlainRequestBeyondItsLimits(t *testing.T) {
 	}
 
 	job.expectAudience(b.issuer)
-	call := gateway.Request{Token: ownToken(job, ""), API: "api-3", URL: "/"}
-	b.awaitReason(gateway.WrongAudience, call)
+	call := core.Request{Token: ownToken(job, ""), API: "api-3", URL: "/"}
+	b.awaitReason(core.WrongAudience, call)
 	_, err := b.g.Validate(t.Context(), call)
 	require.ErrorContains(t, err, "adding audience=urn:3 to the token request")
 	job.expectAudience("urn:3", "audience", "urn:3")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
@@ -15,8 +15,8 @@ func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 	b.createOpenAPI(object{
 		"name": "me", "subscription": "open", "operations": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}},
 	})
-	at := func(token, path string) gateway.Request {
-		return gateway.Request{Token: token, API: "me", Method: "GET", URL: path}
+	at := func(token, path string) core.Request {
+		return core.Request{Token: token, API: "me", Method: "GET", URL: path}
 	}
 
 	acme := b.partners["acme"]
@@ -42,7 +42,7 @@ func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 		"a client by its own grant": acme.Token("k1", object{"auth_time": 1, "grant_type": "client_credentials"}),
 	} {
 		b.checkDecision(name, at(token, "/other"), "")
-		b.checkDecision(name, at(token, "/me"), gateway.UsersOnly)
+		b.checkDecision(name, at(token, "/me"), core.UsersOnly)
 	}
 
 	b.Await(400, "PATCH", "/admin/v1/apis/me", `{"operations":[{"path":"/me","public":true,"users_only":true}]}`)
@@ -56,16 +56,16 @@ func TestNoUpdateTrustsANewKeyManagerWithADeletedOnesName(t *testing.T) {
 	b.Await(204, "DELETE", "/admin/v1/key-managers/acme?force=true", nil)
 	b.Await(200, "PATCH", path, object{"description": "without it"})
 	b.create("key-managers", b.partners["acme"].KeyManager(object{"order": 1, "kind": "reference", "value": "acme_"}))
-	request := gateway.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders"}
-	b.awaitReason(gateway.KeyManagerNotAtAPI, request)
+	request := core.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders"}
+	b.awaitReason(core.KeyManagerNotAtAPI, request)
 
 	stored := b.Await(200, "PATCH", path, object{"description": "hello"})
 	assert.Contains(t, stored.Body, "acme was deleted")
-	b.checkDecision("after a patch", request, gateway.KeyManagerNotAtAPI)
+	b.checkDecision("after a patch", request, core.KeyManagerNotAtAPI)
 	b.Await(200, "PUT", path, stored.Body)
-	b.checkDecision("after it was sent back", request, gateway.KeyManagerNotAtAPI)
+	b.checkDecision("after it was sent back", request, core.KeyManagerNotAtAPI)
 	b.Await(200, "PATCH", path, object{"key_managers": []string{"acme"}})
-	b.awaitReason(gateway.NotSubscribed, request) // nor is the API open to the new one's clients
+	b.awaitReason(core.NotSubscribed, request) // nor is the API open to the new one's clients
 	b.openToAll("orders")
 	b.awaitReason("", request)
 }

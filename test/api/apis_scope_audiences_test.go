@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -37,7 +37,7 @@ func TestASubscriptionGivesAClientItsScopes(t *testing.T) {
 
 	at := b.subscribe("ledger", object{"client_id": "job"})
 	assert.Equal(t, "profile read write", listScopes())
-	b.awaitReason("", gateway.Request{Token: ownToken(job, "write"), API: "ledger", URL: "/write"})
+	b.awaitReason("", core.Request{Token: ownToken(job, "write"), API: "ledger", URL: "/write"})
 	job.expectAudience("invalid_scope", "scope", "erase")
 
 	b.Await(200, "PATCH", at, object{"scopes": []string{"read", "erase", "audit"}})
@@ -164,7 +164,7 @@ func TestAWebAppNeedsToKnowOnlyItsScopes(t *testing.T) {
 	unnamed := b.redeemAs(200, "spa", params)
 	for _, answer := range []object{first, refresh(first), unnamed, refresh(unnamed)} {
 		assert.Equal(t, apitest.ToJSON([]string{b.issuer, ledger}), audienceOf(t, answer))
-		b.awaitReason("", gateway.Request{Token: text(answer, "access_token"), API: "ledger", URL: "/ledger"})
+		b.awaitReason("", core.Request{Token: text(answer, "access_token"), API: "ledger", URL: "/ledger"})
 	}
 	b.As("Bearer "+text(first, "access_token")).Expect(200, "GET", "/oauth2/userinfo", nil)
 }

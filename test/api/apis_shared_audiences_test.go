@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // newVersionsFixture has the APIs v1 and v2 with one audience. Both use the scope read, and only v1 uses legacy.
@@ -31,8 +31,8 @@ func TestASubscriptionToOneVersionGivesTheAudienceButNotTheOthers(t *testing.T) 
 
 		b.subscribe(api, object{"client_id": "of-" + api})
 		token := job.getLedgerToken()
-		b.awaitReason("", gateway.Request{Token: token, API: api, Method: "GET", URL: "/"})
-		b.awaitReason(gateway.NotSubscribed, gateway.Request{Token: token, API: other, Method: "GET", URL: "/"})
+		b.awaitReason("", core.Request{Token: token, API: api, Method: "GET", URL: "/"})
+		b.awaitReason(core.NotSubscribed, core.Request{Token: token, API: other, Method: "GET", URL: "/"})
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
@@ -47,7 +47,7 @@ func TestABlockStaysWithAClientThatLeavesItsApplication(t *testing.T) {
 		b.blockAtLedger(app)
 		leave(app, key, backup)
 		later := b.partners["acme"].Token("k1", object{"aud": ledger, "azp": way, "iat": b.node.LocalView().Clock()/1000 + 5})
-		b.expectAtLedger(way, gateway.SubscriptionBlocked, later)
+		b.expectAtLedger(way, core.SubscriptionBlocked, later)
 	}
 	app := b.createApp("Shop")
 	assigned := b.createMachine("assigned", object{"application": path.Base(app)})
@@ -160,7 +160,7 @@ func TestARestoreLiftsNoBlockThatADeletionHasTaken(t *testing.T) {
 		restore(b, backup)
 		b.patch("apis/ledger", 200, `{"enabled":true}`)
 		stays.expectBlockAtLedger(way)
-		b.expectAtLedger(way, gateway.SubscriptionBlocked, b.getAcmeToken("leaves"))
+		b.expectAtLedger(way, core.SubscriptionBlocked, b.getAcmeToken("leaves"))
 		assert.NotContains(t, b.Await(200, "GET", "/admin/v1/subscriptions", nil).Body, `"client_id":"stays"`, way)
 	}
 }
@@ -181,7 +181,7 @@ func TestARestoreKeepsTheLinksOfADisabledApplication(t *testing.T) {
 	assert.Empty(t, refusal.Field("access_token"))
 	for _, client := range []string{"in-older", "in-newer"} {
 		later := b.partners["acme"].Token("k1", object{"aud": ledger, "azp": client, "iat": b.node.LocalView().Clock()/1000 + 5})
-		b.expectAtLedger(client, gateway.Revoked, later)
+		b.expectAtLedger(client, core.Revoked, later)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	exchanged := gate.Await(200, "POST", "/oauth2/token", unnamed).Field("access_token")
 	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
 	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", unnamed).Body, "is blocked")
-	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Token: exchanged, API: "ledger"})
+	f.awaitReason(core.SubscriptionBlocked, core.Request{Token: exchanged, API: "ledger"})
 
 	f.create("trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "map_to_user": true, "token_exchange": true})
 	of := func(client any) string {
@@ -309,7 +309,7 @@ func TestDeletingAnAPIEndsItsSubscribersTokens(t *testing.T) {
 func TestATokenThatNamesNoClientEscapesNoBlock(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
-	b.expectAtLedger("no client", gateway.Malformed, b.partners["acme"].Token("k1", object{"aud": ledger, "azp": nil}))
+	b.expectAtLedger("no client", core.Malformed, b.partners["acme"].Token("k1", object{"aud": ledger, "azp": nil}))
 }
 
 func TestASandboxTokenSaysSo(t *testing.T) {

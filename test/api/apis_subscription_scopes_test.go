@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 const ledgerDocument = `
@@ -63,7 +63,7 @@ func (f *scopeFixture) decide(at string, decision object) Response {
 }
 
 // listMethods returns the methods that the gateway allows r.
-func (f *scopeFixture) listMethods(r gateway.Request) string {
+func (f *scopeFixture) listMethods(r core.Request) string {
 	var allowed []string
 	for _, r.Method = range []string{"GET", "POST", "DELETE"} {
 		r.API = "ledger"
@@ -79,7 +79,7 @@ func TestAnApprovalOpensTheAPIToExistingKeys(t *testing.T) {
 	t.Parallel()
 	f := newScopeFixture(t)
 	f.linkAtAcme(f.app, "PRODUCTION", "shop")
-	foreign := gateway.Request{Token: f.partners["acme"].Token("k1", object{
+	foreign := core.Request{Token: f.partners["acme"].Token("k1", object{
 		"aud": ledger, "azp": "shop", "scp": "ledger:read ledger:write ledger:erase",
 	})}
 	request, at := f.ask(nil)
@@ -87,10 +87,10 @@ func TestAnApprovalOpensTheAPIToExistingKeys(t *testing.T) {
 	f.key.Expect(400, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "scope", "ledger:read"))
 
 	f.decide(at, object{"state": "active", "scopes": []string{"ledger:read"}})
-	apiKey := gateway.Request{APIKey: f.partner.Expect(201, "POST", f.app+"/api-keys"+awaitGateways, object{}).Field("key")}
+	apiKey := core.Request{APIKey: f.partner.Expect(201, "POST", f.app+"/api-keys"+awaitGateways, object{}).Field("key")}
 	expect := func(when, want string) {
 		t.Helper()
-		assert.Equal(t, want, f.listMethods(gateway.Request{Token: f.key.getLedgerToken()}), "our token %s", when)
+		assert.Equal(t, want, f.listMethods(core.Request{Token: f.key.getLedgerToken()}), "our token %s", when)
 		assert.Equal(t, want, f.listMethods(foreign), "another server's token %s", when)
 		assert.Equal(t, want, f.listMethods(apiKey), "the API key %s", when)
 	}
@@ -103,7 +103,7 @@ func TestAnApprovalOpensTheAPIToExistingKeys(t *testing.T) {
 	earlier := f.key.getLedgerToken()
 	f.decide(at, object{"scopes": []string{"ledger:write"}})
 	expect("after a narrowing", "POST")
-	assert.Empty(t, f.listMethods(gateway.Request{Token: earlier}), "a service that checks it by itself would see the lost scope")
+	assert.Empty(t, f.listMethods(core.Request{Token: earlier}), "a service that checks it by itself would see the lost scope")
 	foreign.API = "ledger"
 	foreign.Method = "POST"
 	foreign.URL = "/entries"
@@ -141,7 +141,7 @@ func TestAScopeOfOneVersionDoesNotCountAtAnother(t *testing.T) {
 	f.decide(at, object{"state": "active"})
 
 	foreign := f.partners["acme"].Token("k1", object{"aud": ledger, "azp": "shop", "scp": "ledger:read ledger:erase"})
-	assert.Equal(t, "GET", f.listMethods(gateway.Request{Token: foreign}))
+	assert.Equal(t, "GET", f.listMethods(core.Request{Token: foreign}))
 	ask := newForm("grant_type", "client_credentials", "resource", ledger)
 	assert.Equal(t, "ledger:read ledger:write", f.key.Expect(200, "POST", "/oauth2/token", ask).Field("scope"))
 	ask.Set("scope", "ledger:erase")
@@ -249,9 +249,9 @@ func TestAnOpenAPIRefusesTheAssignedScopeThatASubscriptionHasLost(t *testing.T) 
 			f.confirmAPIs("ledger")
 			_, at := f.ask(nil)
 			f.decide(at, object{"state": "active", "scopes": []string{"ledger:read", "ledger:erase"}})
-			ask := func(scope string) gateway.Request {
+			ask := func(scope string) core.Request {
 				form := newForm("grant_type", "client_credentials", "scope", scope, "resource", ledger)
-				return gateway.Request{Token: f.key.Expect(200, "POST", "/oauth2/token", form).Field("access_token")}
+				return core.Request{Token: f.key.Expect(200, "POST", "/oauth2/token", form).Field("access_token")}
 			}
 			erasing, reading := ask("ledger:erase"), ask("ledger:read")
 			require.Equal(t, "DELETE", f.listMethods(erasing))

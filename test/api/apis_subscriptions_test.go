@@ -11,7 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -64,13 +64,13 @@ func (b *gatewayFixture) getAcmeToken(client string) string {
 }
 
 // expectAtLedger checks the decisions of a node and of the gateway, once that has caught up.
-func (b *gatewayFixture) expectAtLedger(what string, want gateway.Reason, tokens ...string) {
+func (b *gatewayFixture) expectAtLedger(what string, want core.Reason, tokens ...string) {
 	b.t.Helper()
 	b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{"client_id": "marker"})
 	for i, token := range tokens {
 		explanation := b.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": "ledger"})
 		require.Equal(b.t, string(want), explanation.Field("reason"), "%s, token %d: a node explains %s, want %q", what, i, explanation.Body, want)
-		b.awaitReason(want, gateway.Request{Token: token, API: "ledger"})
+		b.awaitReason(want, core.Request{Token: token, API: "ledger"})
 	}
 }
 
@@ -93,7 +93,7 @@ func TestANewAPIAdmitsNobody(t *testing.T) {
 	assert.Equal(t, "approval", b.create("apis", object{"name": "ledger"})["subscription"])
 	b.createMachine("marker", nil)
 	own := b.createMachine("shop", nil).askOwnToken()
-	b.expectAtLedger("new", gateway.NotSubscribed, own, b.partners["acme"].Token("k1", nil))
+	b.expectAtLedger("new", core.NotSubscribed, own, b.partners["acme"].Token("k1", nil))
 
 	var published struct{ Items []wire.API }
 	require.NoError(t, json.Unmarshal([]byte(b.As("Bearer "+b.credential).Expect(200, "GET", "/gateway/v1/apis", nil).Body), &published))
@@ -135,9 +135,9 @@ func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
 	b.subscribe("ledger", object{"client_id": "partner", "key_manager": "acme"})
 	b.closeLedger()
 	for range 2 { // the second time from the cache file
-		b.expectAtLedger("not subscribed", gateway.NotSubscribed, strangers...)
+		b.expectAtLedger("not subscribed", core.NotSubscribed, strangers...)
 		b.expectAtLedger("subscribed", "", external, own, opaque, alone, aloneAtAcme)
-		b.awaitReason("", gateway.Request{APIKey: apiKey, API: "ledger"})
+		b.awaitReason("", core.Request{APIKey: apiKey, API: "ledger"})
 		b.close()
 		b.startGateway()
 	}
@@ -145,12 +145,12 @@ func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
 	backup := b.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	b.Send("DELETE", linked, nil)
 	b.Await(204, "DELETE", ofClient, nil)
-	b.expectAtLedger("the key has left its application", gateway.NotSubscribed, external)
-	b.expectAtLedger("the subscription is deleted", gateway.Revoked, alone)
+	b.expectAtLedger("the key has left its application", core.NotSubscribed, external)
+	b.expectAtLedger("the subscription is deleted", core.Revoked, alone)
 	b.restoreBackup(backup, "")
 	b.expectAtLedger("restored", "", external)
-	b.expectAtLedger("an earlier token", gateway.Revoked, alone, own)
-	b.awaitReason("", gateway.Request{APIKey: apiKey, API: "ledger"})
+	b.expectAtLedger("an earlier token", core.Revoked, alone, own)
+	b.awaitReason("", core.Request{APIKey: apiKey, API: "ledger"})
 	b.Expect(200, "GET", ofClient, nil)
 	b.expectAtLedger("restored and still subscribed", "", ownClient.getLedgerToken())
 }
@@ -180,13 +180,13 @@ func TestFromRequestToBlock(t *testing.T) {
 		}
 	}
 	trial.expectAudience("invalid_target", "resource", ledger)
-	b.expectAtLedger("requested", gateway.NotSubscribed, liveAtAcme, trialAtAcme)
+	b.expectAtLedger("requested", core.NotSubscribed, liveAtAcme, trialAtAcme)
 	developer.Expect(403, "PATCH", at, object{"state": "active"})
 
 	assert.Equal(t, true, publisher.Await(200, "POST", at+"/approve", object{"key_type": "SANDBOX"}).JSON["production_requested"])
 	live.expectAudience("invalid_target", "resource", ledger)
 	b.expectAtLedger("the sandbox is approved", "", trial.getLedgerToken(), trialAtAcme)
-	b.expectAtLedger("the sandbox is approved", gateway.NotSubscribed, liveAtAcme)
+	b.expectAtLedger("the sandbox is approved", core.NotSubscribed, liveAtAcme)
 	developer.Expect(403, "POST", app+"/api-keys", object{"apis": []string{"ledger"}})
 
 	publisher.Await(200, "POST", at+"/approve", nil)
@@ -195,9 +195,9 @@ func TestFromRequestToBlock(t *testing.T) {
 
 	receipt := publisher.Await(200, "PATCH", at+awaitGateways, object{"state": "blocked"})
 	require.Equal(t, true, receipt.JSON["complete"], receipt.Body)
-	assert.Equal(t, gateway.Revoked, b.reason(gateway.Request{Token: own, API: "ledger"}))
-	assert.Equal(t, gateway.SubscriptionBlocked, b.reason(gateway.Request{Token: liveAtAcme, API: "ledger"}))
-	assert.Equal(t, gateway.SubscriptionBlocked, b.reason(gateway.Request{APIKey: apiKey, API: "ledger"}))
+	assert.Equal(t, core.Revoked, b.reason(core.Request{Token: own, API: "ledger"}))
+	assert.Equal(t, core.SubscriptionBlocked, b.reason(core.Request{Token: liveAtAcme, API: "ledger"}))
+	assert.Equal(t, core.SubscriptionBlocked, b.reason(core.Request{APIKey: apiKey, API: "ledger"}))
 	assert.True(t, b.isRevoked(own), "for a service that verifies tokens by itself")
 	developer.Expect(403, "DELETE", subscriptions+"/"+asked.Field("id"), nil)
 	developer.Expect(403, "POST", subscriptions, request)
@@ -206,7 +206,7 @@ func TestFromRequestToBlock(t *testing.T) {
 
 	publisher.Await(200, "POST", at+"/unblock", nil)
 	b.expectAtLedger("unblocked", "", live.getLedgerToken(), liveAtAcme)
-	b.expectAtLedger("unblocked", gateway.Revoked, own)
+	b.expectAtLedger("unblocked", core.Revoked, own)
 }
 
 func TestASandboxKeyNeedsAnAPIWithASandbox(t *testing.T) {
@@ -217,7 +217,7 @@ func TestASandboxKeyNeedsAnAPIWithASandbox(t *testing.T) {
 	trial := b.As(keyAuth(b.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))))
 	trial.expectAudience("invalid_target", "resource", ledger)
 	b.Expect(403, "POST", app+"/api-keys", object{"apis": []string{"ledger"}, "key_type": "SANDBOX"})
-	b.expectAtLedger("open, but without a sandbox", gateway.NoSandbox, b.getAcmeToken("trial"))
+	b.expectAtLedger("open, but without a sandbox", core.NoSandbox, b.getAcmeToken("trial"))
 }
 
 func TestSelfServiceLastsAsLongAsTheRole(t *testing.T) {
@@ -234,8 +234,8 @@ func TestSelfServiceLastsAsLongAsTheRole(t *testing.T) {
 	own := b.As(keyAuth(b.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")))).getLedgerToken()
 	b.expectAtLedger("the owner has the role", "", own, b.getAcmeToken("shop"))
 	b.Await(200, "PATCH", "/admin/v1/groups/board", object{"roles": nil})
-	b.expectAtLedger("the owner has lost the role", gateway.NotSubscribed, b.getAcmeToken("shop"))
-	b.expectAtLedger("the owner has lost the role", gateway.Revoked, own)
+	b.expectAtLedger("the owner has lost the role", core.NotSubscribed, b.getAcmeToken("shop"))
+	b.expectAtLedger("the owner has lost the role", core.Revoked, own)
 }
 
 func TestARestoreSaysThatItOpensAnAPIAgain(t *testing.T) {
@@ -317,12 +317,12 @@ func TestADeveloperEndsTheTokensOfALeakedSecret(t *testing.T) {
 	first := client.getLedgerToken()
 	b.expectAtLedger("new", "", first)
 	assert.Equal(t, true, developer.Await(200, "POST", at+"/revoke"+awaitGateways, nil).JSON["complete"])
-	assert.Equal(t, gateway.Revoked, b.reason(gateway.Request{Token: first, API: "ledger"}))
+	assert.Equal(t, core.Revoked, b.reason(core.Request{Token: first, API: "ledger"}))
 
 	second := client.getLedgerToken()
 	renewed := developer.Await(200, "POST", at+"/regenerate-secret"+awaitGateways, object{"leaked": true})
 	assert.Contains(t, renewed.Body, `"complete":true`)
-	assert.Equal(t, gateway.Revoked, b.reason(gateway.Request{Token: second, API: "ledger"}))
+	assert.Equal(t, core.Revoked, b.reason(core.Request{Token: second, API: "ledger"}))
 	client.expectAudience("invalid_client")
 	b.expectAtLedger("with the new secret", "", b.As(keyAuth(renewed.JSON)).getLedgerToken())
 }
@@ -374,11 +374,11 @@ func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
 	subscription := f.subscribe("ledger", object{"application": app})
 	exchanged := gate.Await(200, "POST", "/oauth2/token", form)
 	assert.Equal(t, "read", exchanged.Field("scope"))
-	f.awaitReason("", gateway.Request{Token: exchanged.Field("access_token"), API: "ledger"})
+	f.awaitReason("", core.Request{Token: exchanged.Field("access_token"), API: "ledger"})
 
 	f.subscribe("ledger", object{"client_id": "gate"})
 	f.Await(200, "PATCH", subscription+awaitGateways, object{"state": "blocked"})
-	assert.Equal(t, gateway.Revoked, f.reason(gateway.Request{Token: exchanged.Field("access_token"), API: "ledger"}))
+	assert.Equal(t, core.Revoked, f.reason(core.Request{Token: exchanged.Field("access_token"), API: "ledger"}))
 	assert.Equal(t, "invalid_target", gate.Expect(400, "POST", "/oauth2/token", form).Field("error"))
 }
 
@@ -407,13 +407,13 @@ func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
 	assert.True(t, f.isRevoked(unlimited), "the key has got a list of scopes")
 
 	read, write, pay := exchange(200, "shop", "read"), exchange(200, "shop", "write"), exchange(200, "shop", "pay")
-	stopped := make(chan *gateway.Refusal, 1)
-	stream := gateway.Request{Token: f.jwt(object{"scp": "read write"})}
+	stopped := make(chan *core.Refusal, 1)
+	stream := core.Request{Token: f.jwt(object{"scp": "read write"})}
 	f.expect("", stream.Token, "before the stream")
-	_, err := f.g.Watch(t.Context(), stream, func(r *gateway.Refusal) { stopped <- r })
+	_, err := f.g.Watch(t.Context(), stream, func(r *core.Refusal) { stopped <- r })
 	require.NoError(t, err)
 	setScopes("read", "pay")
-	assert.Equal(t, gateway.Revoked, testwait.Receive(t, "the end of a stream that began with the scope", stopped).Reason)
+	assert.Equal(t, core.Revoked, testwait.Receive(t, "the end of a stream that began with the scope", stopped).Reason)
 	assert.True(t, f.isRevoked(write), "the key has lost the scope")
 	assert.False(t, f.isRevoked(pay))
 	f.patch("users/"+owner, 200, `{"roles":[]}`)
@@ -426,15 +426,15 @@ func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
 func TestAStreamEndsWhenItsClientBecomesASandboxKey(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
-	stopped := make(chan *gateway.Refusal, 1)
-	_, err := f.g.Watch(t.Context(), gateway.Request{Token: f.jwt(object{"azp": "shop"})}, func(r *gateway.Refusal) { stopped <- r })
+	stopped := make(chan *core.Refusal, 1)
+	_, err := f.g.Watch(t.Context(), core.Request{Token: f.jwt(object{"azp": "shop"})}, func(r *core.Refusal) { stopped <- r })
 	require.NoError(t, err)
 	m := f.node.LocalView().KeyManager("default", "world")
 	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
 		Tenant: "default", Application: f.createApp("shop")[len(apps)+1:], Id: "k", KeyManager: "world", KeyManagerId: m.GetId(),
 		KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: "shop", Mapped: true,
 	}})
-	assert.Equal(t, gateway.Revoked, testwait.Receive(t, "the end of the stream", stopped).Reason)
+	assert.Equal(t, core.Revoked, testwait.Receive(t, "the end of the stream", stopped).Reason)
 }
 
 func TestAnAPIDeveloperOffersNoAudienceThatBecomesAClientsID(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -48,7 +48,7 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 	}
 	id, key := b.newKey(&b.Client, b.app, object{})
 	_, sandboxKey := b.newKey(&b.Client, b.app, object{"key_type": "SANDBOX"})
-	expect := func(when string, r gateway.Request, api string, want gateway.Reason, scope string) {
+	expect := func(when string, r core.Request, api string, want core.Reason, scope string) {
 		t.Helper()
 		b.awaitTenantReceipt()
 		b.checkKey(when, keyAt(r, api), want)
@@ -57,24 +57,24 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 		}
 	}
 	expect("an open API", key, "orders", "", "")
-	expect("an open API without a sandbox", sandboxKey, "orders", gateway.NoSandbox, "")
-	expect("before an approval", key, "stock", gateway.NotSubscribed, "")
+	expect("an open API without a sandbox", sandboxKey, "orders", core.NoSandbox, "")
+	expect("before an approval", key, "stock", core.NotSubscribed, "")
 	stock := b.subscribe("stock", object{"application": path.Base(b.app), "key_type": "SANDBOX"})
-	expect("approved for the sandbox", key, "stock", gateway.NotSubscribed, "")
+	expect("approved for the sandbox", key, "stock", core.NotSubscribed, "")
 	expect("approved for the sandbox", sandboxKey, "stock", "", "stock:read stock:write")
 	b.Await(200, "PATCH", stock, object{"key_type": "PRODUCTION"})
 	narrowID, narrow := b.newKey(&b.Client, b.app, object{"apis": []string{"stock"}})
 	b.subscribe("prices", object{"application": path.Base(b.app)})
 	expect("the first API", key, "stock", "", "stock:read stock:write")
 	expect("a later API", key, "prices", "", "prices:read prices:write")
-	expect("made for fewer", narrow, "prices", gateway.WrongAPI, "")
+	expect("made for fewer", narrow, "prices", core.WrongAPI, "")
 	assert.Len(t, b.Expect(200, "GET", "/admin/v1/api-keys?api=prices", nil).JSON["items"], 2)
 
 	both := object{
 		"grant_types": []string{agentExchange}, "scope": "stock:read prices:read", "token_exchange_subjects": []string{"urn:stock", "urn:prices"},
 	}
 	service := b.createMachine("service", both)
-	exchange := func(status int, r gateway.Request, more ...string) Response {
+	exchange := func(status int, r core.Request, more ...string) Response {
 		more = append(more, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")
 		return service.Expect(status, "POST", "/oauth2/token", agentExchangeForm(r.APIKey, more...))
 	}
@@ -89,14 +89,14 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 		form := agentExchangeForm(narrow.APIKey, append(resource, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")...)
 		token := ofVersions.Expect(200, "POST", "/oauth2/token", form).Field("access_token")
 		b.awaitTenantReceipt()
-		assert.Empty(t, b.reason(gateway.Request{Token: token, API: api, Method: "GET", URL: "/" + api + "/1"}), api)
+		assert.Empty(t, b.reason(core.Request{Token: token, API: api, Method: "GET", URL: "/" + api + "/1"}), api)
 	}
 	b.Await(204, "DELETE", "/admin/v1/apis/stock2", nil)
 
 	b.Await(200, "PATCH", stock, object{"scopes": []string{"stock:read"}})
 	expect("narrowed", key, "stock", "", "stock:read")
 	b.Await(200, "PATCH", stock, object{"state": "blocked"})
-	expect("blocked", key, "stock", gateway.SubscriptionBlocked, "")
+	expect("blocked", key, "stock", core.SubscriptionBlocked, "")
 	expect("blocked elsewhere", key, "prices", "", "prices:read prices:write")
 	exchange(400, key, "resource", "urn:stock")
 	assert.Equal(t, "active", b.Expect(200, "GET", b.app+"/api-keys/"+id, nil).Field("state"))
@@ -104,13 +104,13 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 	assert.Equal(t, "apis", replaced.Field("suspended_by"))
 	b.Await(200, "PATCH", stock, object{"state": "active"})
 	expect("unblocked", key, "stock", "", "stock:read")
-	expect("replaced during the block", gateway.Request{APIKey: replaced.Field("key")}, "stock", "", "stock:read")
+	expect("replaced during the block", core.Request{APIKey: replaced.Field("key")}, "stock", "", "stock:read")
 
 	token := exchange(200, key, "resource", "urn:prices").Field("access_token")
 	b.Await(204, "DELETE", "/admin/v1/apis/prices", nil)
-	expect("deleted", key, "prices", gateway.APIDisabled, "")
+	expect("deleted", key, "prices", core.APIDisabled, "")
 	b.Await(204, "DELETE", "/admin/v1/apis/prices?purge=true", nil)
-	expect("purged", key, "prices", gateway.UnknownAPI, "")
+	expect("purged", key, "prices", core.UnknownAPI, "")
 	assert.True(t, b.isRevoked(token))
 }
 
@@ -192,7 +192,7 @@ func TestAPauseSuspendsAnAPIKey(t *testing.T) {
 	owner := subjectOf(t, grant)
 	app := f.createApp("Shop", object{"owner": owner})
 	made := f.Await(201, "POST", app+"/api-keys", object{})
-	key := keyAt(gateway.Request{APIKey: made.Field("key")}, "orders")
+	key := keyAt(core.Request{APIKey: made.Field("key")}, "orders")
 	for _, pause := range []struct{ path, off, on, why string }{
 		{"/admin/v1/" + corpProvider, `{"enabled":false}`, `{"enabled":true}`, "owner"},
 		{"/admin/v1/users/" + owner, `{"enabled":false}`, `{"enabled":true}`, "owner"},
@@ -201,7 +201,7 @@ func TestAPauseSuspendsAnAPIKey(t *testing.T) {
 	} {
 		f.Await(200, "PATCH", pause.path, pause.off)
 		f.awaitTenantReceipt()
-		assert.Equal(t, gateway.APIKeySuspended, f.reason(key), pause.path)
+		assert.Equal(t, core.APIKeySuspended, f.reason(key), pause.path)
 		shown := f.Expect(200, "GET", app+"/api-keys/"+made.Field("id"), nil)
 		assert.Equal(t, "suspended "+pause.why, shown.Field("state")+" "+shown.Field("suspended_by"), pause.path)
 
@@ -258,5 +258,5 @@ func TestABlockedSubscriptionGivesAnAPIKeyNoScopeAtAnotherAPI(t *testing.T) {
 	b.checkKey("subscribed", keyAt(key, "ledger"), "")
 	b.Await(200, "PATCH", vault, object{"state": "blocked"})
 	b.awaitTenantReceipt()
-	b.checkKey("blocked", keyAt(key, "ledger"), gateway.InsufficientScope)
+	b.checkKey("blocked", keyAt(key, "ledger"), core.InsufficientScope)
 }

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -50,8 +50,8 @@ func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 
 // listen starts the gateway's three listeners.
 func (b *apiKeyFixture) listen() {
-	s, err := gateway.New(gateway.Config{
-		Check: b.g.Check, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: gateway.ProfileWSO2,
+	s, err := gatewayserver.New(gatewayserver.Config{
+		Check: b.g.Check, Status: b.g.Status, APIKeyHeaders: b.g.APIKeyHeaders, ErrorProfile: gatewayserver.ProfileWSO2,
 	})
 	require.NoError(b.t, err)
 	start := func(serve func(net.Listener) error) string {

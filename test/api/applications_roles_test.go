@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 func TestAnApplicationWithoutAnOwnerGivesItsMembersNoRoles(t *testing.T) {
@@ -25,7 +25,7 @@ func TestAnApplicationWithoutAnOwnerGivesItsMembersNoRoles(t *testing.T) {
 
 	b.checkKey("an administrator's", approvedAPIKey, "")
 	ownToken(b.As(keyAuth(approved)), "pay")
-	b.checkKey("a member's", herAPIKey, gateway.InsufficientScope)
+	b.checkKey("a member's", herAPIKey, core.InsufficientScope)
 	assert.True(t, b.isRevoked(token))
 	hers.Expect(400, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "scope", "pay"))
 	b.patch("scopes/pay", 200, `{"roles":["boss"]}`)
@@ -56,5 +56,5 @@ func TestAnAPIKeyHasTheRolesOfTheOwnerWhoeverHasMadeIt(t *testing.T) {
 	b.checkKey("without its maker's role", hers, "")
 	b.patch("users/"+ownerID, 200, `{"roles":["developer"]}`)
 	b.awaitTenantReceipt()
-	b.checkKey("without the owner's role", hers, gateway.InsufficientScope)
+	b.checkKey("without the owner's role", hers, core.InsufficientScope)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -46,7 +46,7 @@ func newSignalFixture(t *testing.T, members object) *signalFixture {
 	f.credential = text(f.create("gateways", object{"name": "edge"}), "credential")
 	f.startGateway()
 	t.Cleanup(func() { f.close() })
-	f.awaitReason(gateway.Malformed, gateway.Request{Token: "a.b.c"})
+	f.awaitReason(core.Malformed, core.Request{Token: "a.b.c"})
 	return f
 }
 
@@ -66,7 +66,7 @@ func (f *signalFixture) loginAtCorp(claims object) (online, offline object) {
 	return grant("openid read"), grant("openid read offline_access")
 }
 
-func (f *signalFixture) accepts(r gateway.Request) bool {
+func (f *signalFixture) accepts(r core.Request) bool {
 	testwait.Until(f.t, "the gateway has all events", func() bool { return f.g.Status().Head == f.node.LocalView().Head() })
 	return f.reason(r) == ""
 }
@@ -82,7 +82,7 @@ func (f *signalFixture) refreshStatus(grant object) int {
 
 func (f *signalFixture) expectLive(want bool, grant object) {
 	f.t.Helper()
-	assert.Equal(f.t, want, f.accepts(gateway.Request{Token: text(grant, "access_token")}), "the access token works")
+	assert.Equal(f.t, want, f.accepts(core.Request{Token: text(grant, "access_token")}), "the access token works")
 	assert.Equal(f.t, want, f.refreshStatus(grant) == 200, "the refresh token works")
 }
 
@@ -94,7 +94,7 @@ func (f *signalFixture) equip(grant object) (expectLive func(ofAgent, ofKey bool
 	return func(ofAgent, ofKey bool) {
 		f.t.Helper()
 		assert.Equal(f.t, ofAgent, agent.Send("POST", "/oauth2/token", "grant_type=client_credentials").Status == 200, "the agent works")
-		request := gateway.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+		request := core.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
 		assert.Equal(f.t, ofKey, f.accepts(request), "the API key works")
 	}
 }
@@ -473,7 +473,7 @@ func TestAnEventCountsForEachOfItsAliases(t *testing.T) {
 	} {
 		online, _ := f.loginAtCorp(object{"sub": name, "sid": "sid of " + name})
 		f.pushEvent(202, f.event("k1", sessionRevoked, object{"sub_id": subject}))
-		assert.False(t, f.accepts(gateway.Request{Token: text(online, "access_token")}), name)
+		assert.False(t, f.accepts(core.Request{Token: text(online, "access_token")}), name)
 	}
 	f.expectLive(true, bystander)
 }
@@ -696,8 +696,8 @@ func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
 		"name": "corp", "type": "oidc", "issuer": f.corp.URL, "endpoints": object{"jwks": f.corp.URL + "/jwks"}, "token_type": "both",
 		"registration": false, "token_generation": false, "alias": f.issuer,
 	})
-	token := func(sid string, issuedAt int64) gateway.Request {
-		return gateway.Request{Token: f.corp.Token("k1", object{"sid": sid, "iat": issuedAt, "aud": f.issuer, "scope": "read"})}
+	token := func(sid string, issuedAt int64) core.Request {
+		return core.Request{Token: f.corp.Token("k1", object{"sid": sid, "iat": issuedAt, "aud": f.issuer, "scope": "read"})}
 	}
 	logout := func(status int, claims object) {
 		f.As("").Expect(status, "POST", "/signals/key-managers/corp/logout", newForm("logout_token", f.logoutToken("k1", claims)))
@@ -705,7 +705,7 @@ func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
 	f.awaitReason("", token("s1", now))
 	client := f.create("clients", object{"client_id": "gate", "grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "scope": "read"})
 	gate, form := f.AsClient("gate", text(client, "client_secret")), agentExchangeForm(token("s1", now).Token, "subject_token_type", agentJWT)
-	exchanged := gateway.Request{Token: gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")}
+	exchanged := core.Request{Token: gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")}
 	logout(400, object{"sid": "s1", "aud": "shop"})
 	f.patch("key-managers/corp", 200, `{"signals":{"logout_audiences":["shop"]}}`)
 	logout(400, object{"sid": "s1", "aud": "other"})
@@ -832,7 +832,7 @@ func TestKeyManagersSignalFindsTokensByTheNamesThatTheyHave(t *testing.T) {
 		"name": "corp", "type": "oidc", "issuer": f.corp.URL, "endpoints": object{"jwks": f.corp.URL + "/jwks"}, "registration": false,
 		"token_generation": false, "signals": object{"logout_audiences": []string{"shop"}, "delivery": "push", "audience": "stream"},
 	})
-	token := func(claims object) gateway.Request { return gateway.Request{Token: f.corp.Token("k1", claims)} }
+	token := func(claims object) core.Request { return core.Request{Token: f.corp.Token("k1", claims)} }
 	withoutSID, otherSession := token(nil), token(object{"sid": "s2"})
 	verified := token(object{"sub": "1", "email": "Ann@corp.example", "email_verified": true})
 	unverified := token(object{"sub": "2", "email": "ann@corp.example", "email_verified": false})

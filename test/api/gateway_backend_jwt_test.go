@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -56,7 +56,7 @@ func (f *mcpFixture) openDoors(t *testing.T) map[string]door {
 	copyHeaders := func(r Response, target string, header []string) seen {
 		out := seen{r.Status, headerOf(header), target}
 		for name, values := range r.Header {
-			if gateway.IsBackendHeader(name) {
+			if core.IsBackendHeader(name) {
 				out.header[name] = values
 			}
 		}
@@ -268,7 +268,7 @@ func TestATokenComesFromOtherPlacesOnlyIfTheAPISaysSo(t *testing.T) {
 }
 
 // setBackendHeaders returns the headers that a Go program passes on, as soon as they include want.
-func (b *gatewayFixture) setBackendHeaders(r gateway.Request, want string) (header http.Header) {
+func (b *gatewayFixture) setBackendHeaders(r core.Request, want string) (header http.Header) {
 	testwait.Until(b.t, want, func() bool {
 		header = http.Header{"x_keyraft_subject": {"forged"}}
 		who, err := b.g.Validate(b.t.Context(), r)
@@ -283,7 +283,7 @@ func TestClaimsOfOtherServersReachTheBackendMapped(t *testing.T) {
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"claim_mappings":[{"remote":"sub","local":"person"}]}`)
 	b.createOpenAPI(object{"name": "orders", "subscription": "open", "claim_headers": []string{"person"}})
 	for _, token := range []string{b.partners["acme"].Token("k1", nil), "acme_token"} {
-		header := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, "X-Keyraft-Claim-Person")
+		header := b.setBackendHeaders(core.Request{Token: token, API: "orders"}, "X-Keyraft-Claim-Person")
 		assert.Equal(t, "bob", header.Get("X-Keyraft-Claim-Person"))
 		assert.NotContains(t, fmt.Sprint(header), "forged")
 	}
@@ -304,7 +304,7 @@ func TestAClaimMappingTurnsNoClientIntoAUserForWSO2sBackends(t *testing.T) {
 	require.NoError(t, err)
 	for name, want := range map[string]string{"service-account-shop": "APPLICATION", "ann": "APPLICATION_USER"} {
 		token := b.partners["acme"].Token("k1", object{"preferred_username": name, "sid": "1"})
-		jwt := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, "X-JWT-Assertion").Get("X-JWT-Assertion")
+		jwt := b.setBackendHeaders(core.Request{Token: token, API: "orders"}, "X-JWT-Assertion").Get("X-JWT-Assertion")
 		assert.Equal(t, want, verifyAssertion(t, string(jwks), jwt)["http://wso2.org/claims/usertype"], name)
 	}
 }
@@ -314,11 +314,11 @@ func TestNobodyTakesTheBackendsJWTForAToken(t *testing.T) {
 	b := newGatewayFixture(t)
 	b.createOpenAPI(object{"name": "orders", "subscription": "open", "backend_jwt": true, "claim_headers": []string{"typ", "token_use"}})
 	token := b.partners["acme"].Token("k1", object{"claim typ": "Bearer", "token_use": "access"})
-	jwt := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, gateway.HeaderAssertion).Get(gateway.HeaderAssertion)
+	jwt := b.setBackendHeaders(core.Request{Token: token, API: "orders"}, core.HeaderAssertion).Get(core.HeaderAssertion)
 	jwks, err := b.g.BackendKeys()
 	require.NoError(t, err)
 	assert.Equal(t, "bob", verifyAssertion(t, string(jwks), jwt)["sub"])
-	b.checkDecision("an unknown issuer", gateway.Request{Token: jwt, API: "orders"}, gateway.UnknownIssuer)
+	b.checkDecision("an unknown issuer", core.Request{Token: jwt, API: "orders"}, core.UnknownIssuer)
 
 	var keys jose.JSONWebKeySet
 	require.NoError(t, json.Unmarshal(jwks, &keys))
@@ -328,6 +328,6 @@ func TestNobodyTakesTheBackendsJWTForAToken(t *testing.T) {
 	manager["name"], manager["issuer"] = "gateway", verifyAssertion(t, string(jwks), jwt)["iss"]
 	manager["certificates"] = object{"kind": "pem", "value": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))}
 	b.create("key-managers", manager)
-	b.awaitReason(gateway.WrongType, gateway.Request{Token: jwt, API: "orders"})
-	b.checkDecision("its key is trusted", gateway.Request{Token: jwt, API: "orders"}, gateway.WrongType)
+	b.awaitReason(core.WrongType, core.Request{Token: jwt, API: "orders"})
+	b.checkDecision("its key is trusted", core.Request{Token: jwt, API: "orders"}, core.WrongType)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -59,7 +59,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		MaxStaleness: 10 * time.Second, DecisionCache: 1 << 20, ForeignTTL: time.Second,
 	}
 	conf.ClientCertFile, conf.ClientKeyFile = ca.writeKeyPair(cert)
-	g, err := gateway.NewValidator(conf, nil)
+	g, err := gatewayserver.NewValidator(conf, nil)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

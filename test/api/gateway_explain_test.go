@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // TestExplainFollowsTheGateway tries every token at every API, because the order of the checks shows only where two of them fail.
@@ -60,12 +60,12 @@ func TestExplainFollowsTheGateway(t *testing.T) {
 	}
 	b.Await(200, "POST", "/admin/v1/revocations", object{"client_id": "lost"})
 	b.awaitEvents()
-	b.awaitReason("", gateway.Request{Token: foreign, API: "open", Method: "GET", URL: "/x"})
+	b.awaitReason("", core.Request{Token: foreign, API: "open", Method: "GET", URL: "/x"})
 
 	for api := range apis {
 		tokens["a revoked JWT"] = revoked[api]
 		for name, token := range tokens {
-			want := b.reason(gateway.Request{Token: token, API: api, Method: "GET", URL: "/x"})
+			want := b.reason(core.Request{Token: token, API: api, Method: "GET", URL: "/x"})
 			got := b.Await(200, "POST", "/admin/v1/explain", object{"token": token, "api": api, "method": "GET", "url": "/x"})
 			assert.Equal(t, string(want), got.Field("reason"), "%s at the API %q", name, api)
 		}

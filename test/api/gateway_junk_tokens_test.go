@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -40,13 +40,13 @@ func TestAMadeUpTokenIsAskedAboutOnce(t *testing.T) {
 		token = "world_" + rand.Text()
 		asks, before := f.countAsks(token, object{"active": false}), f.g.Status().Counts.Introspections
 		for range 30 {
-			assert.NotEmpty(t, f.reason(gateway.Request{Token: token}))
+			assert.NotEmpty(t, f.reason(core.Request{Token: token}))
 		}
 		assert.False(t, f.askNode(token, "false"))
 		return asks.Load() == 1 && f.g.Status().Counts.Introspections == before+1
 	})
 	f.countAsks(token, object{"active": true, "client_id": "shop", "scope": "read"})
-	f.awaitReason("", gateway.Request{Token: token}) // as at a server whose replica was behind
+	f.awaitReason("", core.Request{Token: token}) // as at a server whose replica was behind
 }
 
 func TestATokenThatHasPassedGoesBeforeJunk(t *testing.T) {
@@ -58,7 +58,7 @@ func TestATokenThatHasPassedGoesBeforeJunk(t *testing.T) {
 	valid := object{"active": true, "client_id": "shop", "scope": "read"}
 	asks := f.countAsks("world_known", valid)
 	f.countAsks("world_elsewhere", valid)
-	f.awaitReason("", gateway.Request{Token: "world_known"})
+	f.awaitReason("", core.Request{Token: "world_known"})
 
 	var flood sync.WaitGroup
 	defer flood.Wait()
@@ -74,7 +74,7 @@ func TestATokenThatHasPassedGoesBeforeJunk(t *testing.T) {
 					<-ctx.Done()
 					return object{"active": false}
 				}))
-				assert.NotEmpty(t, f.reason(gateway.Request{Token: junk}))
+				assert.NotEmpty(t, f.reason(core.Request{Token: junk}))
 			}
 		})
 	}
@@ -82,7 +82,7 @@ func TestATokenThatHasPassedGoesBeforeJunk(t *testing.T) {
 
 	before := asks.Load()
 	testwait.Until(t, "the token passes after a new introspection", func() bool {
-		return f.reason(gateway.Request{Token: "world_known"}) == "" && asks.Load() > before
+		return f.reason(core.Request{Token: "world_known"}) == "" && asks.Load() > before
 	})
 	testwait.Until(t, "a token that only the node knows passes", func() bool { return f.askNode("world_known", "false") })
 	testwait.Until(t, "a token that only a gateway knows passes", func() bool { return f.askNode("world_elsewhere", "true") })

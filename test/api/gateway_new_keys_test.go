@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -56,7 +56,7 @@ func TestAGatewayReadsItsCAsAgain(t *testing.T) {
 
 	credential, cas := filepath.Join(t.TempDir(), "credential"), newTestCA(t).writeCAFile()
 	require.NoError(t, os.WriteFile(credential, []byte(s.create("gateways", object{"name": "edge"})["credential"].(string)), 0o600))
-	g, err := gateway.NewValidator(config.Gateway{
+	g, err := gatewayserver.NewValidator(config.Gateway{
 		Nodes: []string{node.URL}, CACert: cas, CredentialFile: credential, FailMode: "closed",
 		MaxStaleness: 10 * time.Second, DecisionCache: 1 << 20, ForeignTTL: time.Second,
 	}, nil)

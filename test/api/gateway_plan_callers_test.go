@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/plans"
 )
 
@@ -18,15 +18,15 @@ func TestAPIKeysShareTheCountOfTheirApplication(t *testing.T) {
 	app := b.createApp("Shop")
 	b.linkAtAcme(app, "PRODUCTION", "shop")
 	one := b.subscribe("ledger", object{"application": path.Base(app)})
-	withKey := gateway.Request{APIKey: b.Await(201, "POST", app+"/api-keys", object{}).Field("key"), API: "ledger"}
+	withKey := core.Request{APIKey: b.Await(201, "POST", app+"/api-keys", object{}).Field("key"), API: "ledger"}
 	b.awaitChanges()
 	require.Empty(t, b.reason(withKey))
 	assert.Equal(t, 2, b.countAdmitted(b.getAcmeToken("shop")))
-	assert.Equal(t, gateway.QuotaExceeded, b.reason(withKey))
+	assert.Equal(t, core.QuotaExceeded, b.reason(withKey))
 
 	b.Await(200, "PATCH", one, object{"state": "blocked"})
 	b.awaitChanges()
-	require.Equal(t, gateway.SubscriptionBlocked, b.reason(withKey))
+	require.Equal(t, core.SubscriptionBlocked, b.reason(withKey))
 	b.awaitUsage(one, plans.Figures{Accepted: 3, Refused: 1, Throttled: 2})
 }
 
@@ -38,7 +38,7 @@ func TestAgentSharesItsCountWithItsChildren(t *testing.T) {
 	one := b.subscribe("ledger", object{"client_id": "planner"})
 	token := parent.startChild().ownToken("resource", ledger)
 	b.awaitChanges()
-	require.Empty(t, b.reason(gateway.Request{Token: token, API: "ledger"}))
+	require.Empty(t, b.reason(core.Request{Token: token, API: "ledger"}))
 	assert.Equal(t, 2, b.countAdmitted(parent.ownToken("resource", ledger)))
 	b.awaitUsage(one, plans.Figures{Accepted: 3, Throttled: 1})
 }

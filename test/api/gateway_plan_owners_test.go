@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/plans"
 )
 
@@ -60,7 +60,7 @@ func TestApplicationKeepsItsCountWhenItGainsOrLosesAnApproval(t *testing.T) {
 	ann, bob := b.createDeveloper(), b.createDeveloper()
 	picked, other := b.createOwnedApp(ann, "picked").askForLedger(ann), b.createOwnedApp(ann, "other").askForLedger(ann)
 	b.awaitChanges()
-	require.Empty(t, b.reason(gateway.Request{Token: picked.token, API: "ledger"}))
+	require.Empty(t, b.reason(core.Request{Token: picked.token, API: "ledger"}))
 
 	b.Await(200, "PATCH", "/admin/v1/subscriptions/"+picked.subscription, object{"plan": "gold"})
 	assert.Equal(t, 4, b.countAdmitted(picked.token))
@@ -105,7 +105,7 @@ func TestBlockAtASelfServiceAPIOutlastsTheApplication(t *testing.T) {
 	assert.Contains(t, ann.Await(403, "DELETE", first.path, nil).Body, "blocked")
 	second := b.createOwnedApp(ann, "second").askForLedger(ann)
 	b.awaitChanges()
-	assert.Equal(t, gateway.NotSubscribed, b.reason(gateway.Request{Token: second.token, API: "ledger"}))
+	assert.Equal(t, core.NotSubscribed, b.reason(core.Request{Token: second.token, API: "ledger"}))
 }
 
 func TestPlanCountsForEachUser(t *testing.T) {
@@ -155,8 +155,8 @@ func TestNewVersionCountsItsQuotaApart(t *testing.T) {
 	})
 	b.awaitChanges()
 	for range 5 {
-		require.Empty(t, b.reason(gateway.Request{Token: app.token, API: "next"}), "the copy has the plan, but not the count")
+		require.Empty(t, b.reason(core.Request{Token: app.token, API: "next"}), "the copy has the plan, but not the count")
 	}
-	assert.Equal(t, gateway.QuotaExceeded, b.reason(gateway.Request{Token: app.token, API: "next"}))
+	assert.Equal(t, core.QuotaExceeded, b.reason(core.Request{Token: app.token, API: "next"}))
 	assert.Zero(t, b.countAdmitted(app.token))
 }

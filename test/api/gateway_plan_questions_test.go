@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -25,7 +25,7 @@ import (
 
 // watchedGateway reaches its node through a proxy that sees its counts.
 type watchedGateway struct {
-	*gateway.Gateway
+	*core.Gateway
 	stop      func()
 	questions atomic.Int64
 	refusals  atomic.Int64 // for how many further exchanges there is no leader
@@ -52,7 +52,7 @@ func (b *gatewayFixture) startWatchedGateway() *watchedGateway {
 	}))
 	b.t.Cleanup(front.Close)
 
-	w.Gateway, err = gateway.New(gateway.Config{
+	w.Gateway, err = core.New(core.Config{
 		Nodes: []string{front.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil },
 		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) { // it also learns the node's own address
 			return new(net.Dialer).DialContext(ctx, network, front.Listener.Addr().String())
@@ -69,7 +69,7 @@ func (b *gatewayFixture) startWatchedGateway() *watchedGateway {
 }
 
 // callAtOnce returns how many of n parallel calls pass.
-func callAtOnce(g *gateway.Gateway, r gateway.Request, n int) int {
+func callAtOnce(g *core.Gateway, r core.Request, n int) int {
 	var passed atomic.Int64
 	var all sync.WaitGroup
 	for range n {
@@ -84,12 +84,12 @@ func callAtOnce(g *gateway.Gateway, r gateway.Request, n int) int {
 }
 
 // newHundredFixture has a client whose quota is 100 calls.
-func newHundredFixture(t *testing.T) (*gatewayFixture, gateway.Request) {
+func newHundredFixture(t *testing.T) (*gatewayFixture, core.Request) {
 	b := newPlanFixture(t)
 	b.Await(200, "PATCH", "/admin/v1/plans/free", object{"quota": perMonth(100)})
 	token := b.createMachine("shop", nil).getLedgerToken()
 	b.awaitChanges()
-	return b, gateway.Request{Token: token, API: "ledger"}
+	return b, core.Request{Token: token, API: "ledger"}
 }
 
 func TestGatewayAsksOnceForACountThatItDoesNotKnow(t *testing.T) {
@@ -134,9 +134,9 @@ func TestGatewayWithoutAnAnswerTakesItsShareAndStatesNoFigure(t *testing.T) {
 	require.NoError(t, call.Count(1))
 	assert.Zero(t, call.Limit())
 	require.Equal(t, 49, callAtOnce(g.Gateway, r, 100))
-	refusal, _ := errors.AsType[*gateway.Refusal](call.Count(1))
+	refusal, _ := errors.AsType[*core.Refusal](call.Count(1))
 	require.NotNil(t, refusal)
-	assert.Equal(t, []gateway.Header{{Name: "Retry-After", Value: "30"}}, refusal.Limit.Headers())
+	assert.Equal(t, []core.Header{{Name: "Retry-After", Value: "30"}}, refusal.Limit.Headers())
 
 	g.refusals.Store(0)
 	testwait.Until(t, "the gateway has the total", func() bool { return call.Limit().Remaining == 50 })

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/apis/counts"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -42,8 +42,8 @@ func (b *gatewayFixture) countAdmitted(token string) (n int) {
 	b.t.Helper()
 	b.awaitChanges()
 	for ; n < 100; n++ {
-		if reason := b.reason(gateway.Request{Token: token, API: "ledger"}); reason != "" {
-			require.Equal(b.t, gateway.QuotaExceeded, reason)
+		if reason := b.reason(core.Request{Token: token, API: "ledger"}); reason != "" {
+			require.Equal(b.t, core.QuotaExceeded, reason)
 			break
 		}
 	}
@@ -74,8 +74,8 @@ func TestQuotaCountsForEachSubscriptionAndKeyType(t *testing.T) {
 	first := own.getLedgerToken()
 	b.awaitChanges()
 
-	require.Empty(t, b.reason(gateway.Request{Token: first, API: "ledger"}))
-	require.Empty(t, b.reason(gateway.Request{Token: own.getLedgerToken(), API: "ledger"}))
+	require.Empty(t, b.reason(core.Request{Token: first, API: "ledger"}))
+	require.Empty(t, b.reason(core.Request{Token: own.getLedgerToken(), API: "ledger"}))
 	assert.Equal(t, 1, b.countAdmitted(b.getAcmeToken("shop-at-acme")), "all its tokens share a count, whoever has issued them")
 	assert.Equal(t, 3, b.countAdmitted(b.getAcmeToken("shop-sandbox")), "the sandbox has its own")
 
@@ -107,8 +107,8 @@ func TestUsedUpQuotaReachesAGatewayThatHasNotSeenItsCaller(t *testing.T) {
 	b.startGateway()
 	b.awaitChanges()
 	testwait.Until(t, "the gateway holds the count", func() bool { return b.g.Status().Counts.Meters == 1 })
-	_, err := b.g.Validate(t.Context(), gateway.Request{Token: token, API: "ledger"})
-	refusal, _ := errors.AsType[*gateway.Refusal](err)
+	_, err := b.g.Validate(t.Context(), core.Request{Token: token, API: "ledger"})
+	refusal, _ := errors.AsType[*core.Refusal](err)
 	require.NotNil(t, refusal)
 	assert.Equal(t, 429, refusal.Status)
 	assert.Equal(t, time.Unix(plans.Month.End(time.Now().Unix()), 0), refusal.Limit.Reset)
@@ -152,8 +152,8 @@ func TestBudgetRefusesTheCallAfterTheAnswerThatUsesItUp(t *testing.T) {
 	token := b.createMachine("shop", nil).getLedgerToken()
 	one := b.subscribe("ledger", object{"client_id": "shop", "plan": "gold"})
 	b.awaitChanges()
-	check := func() gateway.Call {
-		call, err := b.g.Check(context.Background(), gateway.Request{Token: token, API: "ledger"})
+	check := func() core.Call {
+		call, err := b.g.Check(context.Background(), core.Request{Token: token, API: "ledger"})
 		require.NoError(t, err)
 		return call
 	}
@@ -161,9 +161,9 @@ func TestBudgetRefusesTheCallAfterTheAnswerThatUsesItUp(t *testing.T) {
 		call := check()
 		require.NoError(t, call.Count(1))
 		assert.True(t, call.HasBudget())
-		call.ChargeModelTokens("", gateway.Tokens{Output: 60}, isEstimate)
+		call.ChargeModelTokens("", core.Tokens{Output: 60}, isEstimate)
 	}
-	assert.Equal(t, gateway.BudgetExceeded, gateway.ReasonOf(check().Count(1)))
+	assert.Equal(t, core.BudgetExceeded, core.ReasonOf(check().Count(1)))
 	assert.NoError(t, check().Count(0), "what does not count is never refused")
 	assert.EqualValues(t, 3, check().Limit().Remaining)
 	usage := b.awaitUsage(one, plans.Figures{Accepted: 2, Throttled: 1, ModelTokens: 120, EstimatedTokens: 60})
@@ -179,10 +179,10 @@ func TestDeveloperSeesWhyHerCallsWereRefused(t *testing.T) {
 	b.linkAtAcme(app, "PRODUCTION", "shop")
 	id := dev.Await(201, "POST", subscriptions, object{"api": "ledger", "application": path.Base(app)}).Field("id")
 	b.awaitChanges()
-	require.Equal(t, gateway.NotSubscribed, b.reason(gateway.Request{Token: b.getAcmeToken("shop"), API: "ledger"}))
+	require.Equal(t, core.NotSubscribed, b.reason(core.Request{Token: b.getAcmeToken("shop"), API: "ledger"}))
 	expired := b.partners["acme"].Token("k1", object{"aud": ledger, "azp": "shop", "exp": time.Now().Add(-time.Hour).Unix()})
-	require.Equal(t, gateway.Expired, b.reason(gateway.Request{Token: expired, API: "ledger"}))
-	require.Equal(t, gateway.NoToken, b.reason(gateway.Request{API: "ledger"}))
+	require.Equal(t, core.Expired, b.reason(core.Request{Token: expired, API: "ledger"}))
+	require.Equal(t, core.NoToken, b.reason(core.Request{API: "ledger"}))
 
 	usage := dev.awaitUsage(subscriptions+"/"+id, plans.Figures{Refused: 2})
 	require.Len(t, usage.Refusals, 2)

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -77,7 +77,7 @@ func TestEveryListenerTakesABearerKeyAndLogsItsID(t *testing.T) {
 
 func TestAGoProgramRefusesLikeTheGateway(t *testing.T) {
 	response := httptest.NewRecorder()
-	(&gateway.Refusal{Reason: gateway.InsufficientScope, Status: 403, Scope: "read", Message: "ask for more"}).Respond(response)
+	(&core.Refusal{Reason: core.InsufficientScope, Status: 403, Scope: "read", Message: "ask for more"}).Respond(response)
 	assert.Equal(t, 403, response.Code)
 	assert.Contains(t, response.Header().Get("WWW-Authenticate"), `scope="read"`)
 	assert.Contains(t, response.Body.String(), `{"type":"permission_error","code":"insufficient_scope","message":"ask for more"}`)

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/tenants/traffic"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -147,13 +147,13 @@ func TestTheGoSDKReportsARefusalToTheTenantOfTheAPI(t *testing.T) {
 	admin := apitest.StartDev(t).Admin(t)
 	admin.Expect(201, "POST", "/admin/v1/tenants", object{"id": tenant})
 	credential := admin.Expect(201, "POST", "/admin/v1/gateways", object{"name": "own"}).Field("credential")
-	g, err := gateway.New(gateway.Config{
+	g, err := core.New(core.Config{
 		Nodes: []string{admin.BaseURL}, Tenant: tenant, Credential: func(context.Context) (string, error) { return credential, nil },
 	})
 	require.NoError(t, err)
 	// It waits in the gateway until that runs.
-	g.ReportRefusal("early", gateway.Request{Method: "GET", URL: "https://api.example/orders?key=x"},
-		&gateway.Refusal{Reason: gateway.Expired, Status: 401, Message: "expired", Tenant: "default", ClientID: "of-default"})
+	g.ReportRefusal("early", core.Request{Method: "GET", URL: "https://api.example/orders?key=x"},
+		&core.Refusal{Reason: core.Expired, Status: 401, Message: "expired", Tenant: "default", ClientID: "of-default"})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = g.Run(ctx) })

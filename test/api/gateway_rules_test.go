@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // TestTokensForOthersAreRefused checks the audience rule of a gateway without settings, of a gateway
@@ -30,27 +30,27 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 			}
 			return b.AsClient(format, secret).Await(200, "POST", "/oauth2/token", form.Encode()).JSON["access_token"].(string)
 		}
-		b.awaitReason("", gateway.Request{Token: issue(orders), API: "orders"})
+		b.awaitReason("", core.Request{Token: issue(orders), API: "orders"})
 		for _, tt := range []struct {
 			resource, api string
-			want          gateway.Reason
+			want          core.Reason
 		}{
-			{"", "", ""}, {"", "open", ""}, {"", "orders", gateway.WrongAudience},
-			{orders, "", gateway.WrongAudience}, {orders, "open", gateway.WrongAudience}, {orders, "orders", ""},
+			{"", "", ""}, {"", "open", ""}, {"", "orders", core.WrongAudience},
+			{orders, "", core.WrongAudience}, {orders, "open", core.WrongAudience}, {orders, "orders", ""},
 		} {
 			b.checkDecision(fmt.Sprintf("%s token for %q at %q", format, tt.resource, tt.api),
-				gateway.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
+				core.Request{Token: issue(tt.resource), API: tt.api}, tt.want)
 		}
 	}
 	for _, tt := range []struct {
 		aud  any
-		want gateway.Reason
+		want core.Reason
 	}{
-		{nil, ""}, {"web", ""}, {b.issuer, ""}, {other, gateway.WrongAudience},
+		{nil, ""}, {"web", ""}, {b.issuer, ""}, {other, core.WrongAudience},
 		{[]string{"keyraft", "billing"}, ""}, // Keyraft is the client "keyraft" at this server
 	} {
 		token := acme.Token("k1", map[string]any{"aud": tt.aud, "azp": "web"})
-		b.checkDecision(fmt.Sprintf("another server's token for %v", tt.aud), gateway.Request{Token: token, API: "open"}, tt.want)
+		b.checkDecision(fmt.Sprintf("another server's token for %v", tt.aud), core.Request{Token: token, API: "open"}, tt.want)
 	}
 
 	for audience, accepted := range map[string][3]bool{other: {true, false, false}, "*": {true, true, true}} {
@@ -59,15 +59,15 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 		b.startGateway()
 		for i, aud := range []any{other + "/", orders, nil} {
 			token := acme.Token("k1", map[string]any{"aud": aud})
-			want := gateway.WrongAudience
+			want := core.WrongAudience
 			if accepted[i] {
 				want = ""
 			}
-			b.awaitReason(want, gateway.Request{Token: token, API: "open"})
+			b.awaitReason(want, core.Request{Token: token, API: "open"})
 			explanation := b.Await(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"audience":%q}`, token, audience)).JSON
 			assert.Equal(t, string(want), explanation["reason"], "%v %s", aud, audience)
 		}
-		b.awaitReason(gateway.WrongAudience, gateway.Request{Token: acme.Token("k1", map[string]any{"aud": other}), API: "orders"})
+		b.awaitReason(core.WrongAudience, core.Request{Token: acme.Token("k1", map[string]any{"aud": other}), API: "orders"})
 	}
 }
 
@@ -81,31 +81,31 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 	b.openToAll("shop")
 	b.awaitTenantReceipt()
 	token := b.partners["acme"].Token("k1", nil)
-	catalog := gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5"}
+	catalog := core.Request{API: "shop", Method: "GET", URL: "/catalog/5"}
 
 	for range 2 {
 		b.awaitReason("", catalog)
 		for _, tt := range []struct {
-			r         gateway.Request
+			r         core.Request
 			anonymous bool
-			want      gateway.Reason
+			want      core.Reason
 		}{
 			{catalog, true, ""},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: token}, false, ""},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: token[:len(token)-6] + "AAAAAA"}, true, ""},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Scheme: "Basic", Token: "YTpi"}, true, ""},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/cart"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "PUT", URL: "/catalog/5"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/catalog/../cart"}, false, gateway.NoToken},
-			{gateway.Request{Method: "GET", URL: "/catalog/5"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true}, true, ""},
-			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
-			{gateway.Request{Method: "OPTIONS", URL: "/cart", Preflight: true}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart"}, false, gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true, MethodOverride: "GET"}, false,
-				gateway.NoToken},
-			{gateway.Request{API: "shop", Method: "GET", URL: "/cart", Preflight: true, FiltersPreflight: true}, false, gateway.NoToken},
-			{gateway.Request{API: "none", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true}, false, gateway.NoToken},
+			{core.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: token}, false, ""},
+			{core.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: token[:len(token)-6] + "AAAAAA"}, true, ""},
+			{core.Request{API: "shop", Method: "GET", URL: "/catalog/5", Scheme: "Basic", Token: "YTpi"}, true, ""},
+			{core.Request{API: "shop", Method: "GET", URL: "/cart"}, false, core.NoToken},
+			{core.Request{API: "shop", Method: "PUT", URL: "/catalog/5"}, false, core.NoToken},
+			{core.Request{API: "shop", Method: "GET", URL: "/catalog/../cart"}, false, core.NoToken},
+			{core.Request{Method: "GET", URL: "/catalog/5"}, false, core.NoToken},
+			{core.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true}, true, ""},
+			{core.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true}, false, core.NoToken},
+			{core.Request{Method: "OPTIONS", URL: "/cart", Preflight: true}, false, core.NoToken},
+			{core.Request{API: "shop", Method: "OPTIONS", URL: "/cart"}, false, core.NoToken},
+			{core.Request{API: "shop", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true, MethodOverride: "GET"}, false,
+				core.NoToken},
+			{core.Request{API: "shop", Method: "GET", URL: "/cart", Preflight: true, FiltersPreflight: true}, false, core.NoToken},
+			{core.Request{API: "none", Method: "OPTIONS", URL: "/cart", Preflight: true, FiltersPreflight: true}, false, core.NoToken},
 		} {
 			who, err := b.g.Validate(t.Context(), tt.r)
 			name := fmt.Sprintf("%s %s at %q", tt.r.Method, tt.r.URL, tt.r.API)
@@ -116,13 +116,13 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 			}
 		}
 
-		b.checkDecision("a bad token at a public operation", gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: "nonsense"}, "")
+		b.checkDecision("a bad token at a public operation", core.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: "nonsense"}, "")
 		b.close()
 		b.startGateway()
 	}
 
 	b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"enabled":false}`)
-	b.awaitReason(gateway.NoToken, catalog)
+	b.awaitReason(core.NoToken, catalog)
 }
 
 // TestADeregisteredGatewayAcceptsNothing checks both halves of a deregistration: receipts stop waiting
@@ -130,7 +130,7 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 func TestADeregisteredGatewayAcceptsNothing(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	r := gateway.Request{Token: b.partners["acme"].Token("k1", nil)}
+	r := core.Request{Token: b.partners["acme"].Token("k1", nil)}
 	b.awaitReason("", r)
 	b.close()
 	b.close = func() {}
@@ -142,7 +142,7 @@ func TestADeregisteredGatewayAcceptsNothing(t *testing.T) {
 		require.NotEqual(t, 20, try, "%v", err)
 	}
 	got := b.reason(r)
-	assert.Equal(t, gateway.Stale, got)
+	assert.Equal(t, core.Stale, got)
 	assert.True(t, b.g.Status().Refusing)
 	revocation := b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=20s", `{"subject":"alice"}`).JSON
 	receipt, _ := revocation["receipt"].([]any)

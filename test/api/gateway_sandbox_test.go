@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
@@ -32,14 +32,14 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(file, []byte("live-key"), 0o600))
-	credential, err := gateway.LoadCredential(file, "Authorization", slog.Default())
+	credential, err := gatewayserver.LoadCredential(file, "Authorization", slog.Default())
 	require.NoError(t, err)
 
-	server, err := gateway.New(gateway.Config{
+	server, err := gatewayserver.New(gatewayserver.Config{
 		Status: b.g.Status,
 		Check:  b.g.Check,
-		Proxy: &gateway.ProxyConfig{
-			Gateway: b.g, Credentials: map[string]*gateway.Credential{"orders": credential},
+		Proxy: &gatewayserver.ProxyConfig{
+			Gateway: b.g, Credentials: map[string]*gatewayserver.Credential{"orders": credential},
 			Backends: map[string]*url.URL{"orders": at("/o/live"), "stock": at("/s")}, SandboxBackends: map[string]*url.URL{"orders": at("/o")},
 		},
 	})

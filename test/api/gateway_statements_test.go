@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -66,7 +66,7 @@ func (f *billingFixture) publish(app string) (subscription, key string) {
 
 // billedGateway is a gateway with a cache file, which fails open and can be cut off.
 type billedGateway struct {
-	*gateway.Gateway
+	*core.Gateway
 	f                *billingFixture
 	credential, file string
 	isCutOff         atomic.Bool
@@ -95,16 +95,16 @@ func (c cuttableTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (g *billedGateway) start() {
 	var err error
-	g.Gateway, err = gateway.New(gateway.Config{
+	g.Gateway, err = core.New(core.Config{
 		Nodes: []string{g.f.node.URL}, Credential: func(context.Context) (string, error) { return g.credential, nil },
-		CacheFile: g.file, FailMode: gateway.FailOpen, Clock: gateway.Clock{Now: g.f.gatewayNow},
+		CacheFile: g.file, FailMode: core.FailOpen, Clock: core.Clock{Now: g.f.gatewayNow},
 		WrapTransport: func(next http.RoundTripper) http.RoundTripper { return cuttableTransport{next, &g.isCutOff} },
 	})
 	require.NoError(g.f.t, err)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func(g *gateway.Gateway) { done <- g.Run(ctx) }(g.Gateway)
+	go func(g *core.Gateway) { done <- g.Run(ctx) }(g.Gateway)
 	g.stop = sync.OnceFunc(func() { cancel(); <-done })
 }
 
@@ -125,7 +125,7 @@ func (g *billedGateway) catchUp() {
 // call sends n calls to orders, and returns how many of them its backend gets.
 func (g *billedGateway) call(key string, n int) (served int) {
 	for range n {
-		if _, err := g.Validate(g.f.t.Context(), gateway.Request{APIKey: key, API: "orders"}); err == nil {
+		if _, err := g.Validate(g.f.t.Context(), core.Request{APIKey: key, API: "orders"}); err == nil {
 			served++
 		}
 	}
@@ -246,9 +246,9 @@ func TestUsedUpQuotaOutlastsARestartWithoutTheCluster(t *testing.T) {
 	})
 	g.restart()
 	testwait.Until(t, "the gateway serves from its cache file", func() bool {
-		_, err := g.Validate(t.Context(), gateway.Request{APIKey: key, API: "orders"})
+		_, err := g.Validate(t.Context(), core.Request{APIKey: key, API: "orders"})
 		require.Error(t, err)
-		return gateway.ReasonOf(err) == gateway.QuotaExceeded
+		return core.ReasonOf(err) == core.QuotaExceeded
 	})
 
 	g.isCutOff.Store(false)
@@ -266,7 +266,7 @@ func TestOnlyAdministratorsReadTheUsageOfAnEarlierNamesake(t *testing.T) {
 	b.confirmAPIs("orders")
 	app := b.createApp("Shop")
 	b.subscribe("orders", object{"application": path.Base(app)})
-	call := gateway.Request{APIKey: b.Await(201, "POST", app+"/api-keys", object{}).Field("key"), API: "orders"}
+	call := core.Request{APIKey: b.Await(201, "POST", app+"/api-keys", object{}).Field("key"), API: "orders"}
 	b.awaitChanges()
 	require.Empty(t, b.reason(call))
 
@@ -306,9 +306,9 @@ func TestUsageShowsWhoCallsAfterTheSunset(t *testing.T) {
 		b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"deprecated": true, "sunset_at": time.Now().Unix() - 1})
 		b.awaitChanges()
 
-		for _, r := range []gateway.Request{{Token: token}, {APIKey: key}, {Token: token + "x"}, {APIKey: key + "x"}, {}} {
+		for _, r := range []core.Request{{Token: token}, {APIKey: key}, {Token: token + "x"}, {APIKey: key + "x"}, {}} {
 			r.API = "ledger"
-			require.Equal(t, gateway.APISunset, b.reason(r))
+			require.Equal(t, core.APISunset, b.reason(r))
 		}
 		b.awaitUsage("/admin/v1/apis/ledger", plans.Figures{Refused: 5})
 		usage := b.Await(200, "GET", "/admin/v1/apis/ledger/usage", nil)
@@ -329,7 +329,7 @@ func TestPartnerSeesHerQuotaAtAnOpenAPI(t *testing.T) {
 	assert.Empty(t, pat.Await(200, "GET", app+"/open-api-usage", nil).JSON["items"])
 	b.awaitChanges()
 	for range 4 {
-		b.reason(gateway.Request{APIKey: key, API: "ledger"})
+		b.reason(core.Request{APIKey: key, API: "ledger"})
 	}
 
 	for range 2 { // from the leader's memory, and then from the store

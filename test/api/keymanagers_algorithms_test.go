@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/keymanagers/contract"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
@@ -40,11 +40,11 @@ func TestKeyManagerNamesTheAlgorithmOfKeysWithoutOne(t *testing.T) {
 
 	for name, tt := range map[string]struct {
 		keys object
-		want gateway.Reason
+		want core.Reason
 	}{
 		"a key set":            {object{"kind": "jwks", "value": server.URL}, ""},
 		"a certificate":        {object{"kind": "pem", "value": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))}, ""},
-		"a key that names one": {object{"kind": "jwks", "value": server.URL + "/named"}, gateway.BadSignature},
+		"a key that names one": {object{"kind": "jwks", "value": server.URL + "/named"}, core.BadSignature},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -60,7 +60,7 @@ func TestKeyManagerNamesTheAlgorithmOfKeysWithoutOne(t *testing.T) {
 			signature, err := rsa.SignPKCS1v15(nil, key, crypto.SHA512, sum[:])
 			require.NoError(t, err)
 			token += "." + encode(signature)
-			f.awaitReason(gateway.BadSignature, gateway.Request{Token: token})
+			f.awaitReason(core.BadSignature, core.Request{Token: token})
 
 			assert.Equal(t, "signing_alg", f.Expect(400, "PATCH", corpManager, `{"signing_alg":"HS256"}`).Field("field"))
 			f.Expect(200, "PATCH", corpManager, `{"signing_alg":"RS512"}`)
@@ -80,5 +80,5 @@ func TestOpenIDsClaimForANameCountsByDefault(t *testing.T) {
 
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "fred"})
 
-	f.expect(gateway.Revoked, token, "her token")
+	f.expect(core.Revoked, token, "her token")
 }

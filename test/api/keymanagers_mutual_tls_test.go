@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -63,10 +63,10 @@ func TestAKeyManagerBehindMutualTLS(t *testing.T) {
 	b, bank := newGatewayFixture(t), testpeer.NewIssuer(t, "bank", "bank_.+")
 	m := moveBehindMutualTLS(t, bank.Server)
 	b.create("key-managers", m.addTo(bank.KeyManager(object{"order": 9, "kind": "reference", "value": "bank_"})))
-	b.awaitReason("", gateway.Request{Token: bank.Token("k1", nil)})
-	b.awaitReason("", gateway.Request{Token: "bank_opaque"})
+	b.awaitReason("", core.Request{Token: bank.Token("k1", nil)})
+	b.awaitReason("", core.Request{Token: "bank_opaque"})
 	bank.AddKey("k2")
-	b.awaitReason("", gateway.Request{Token: bank.Token("k2", nil)})
+	b.awaitReason("", core.Request{Token: bank.Token("k2", nil)})
 }
 
 func TestAnIdentityProviderBehindMutualTLS(t *testing.T) {
@@ -257,7 +257,7 @@ func TestAKeyManagerIsAddedFromADFSBehindItsOwnCA(t *testing.T) {
 	b.expectCLI(0, "key-manager", "create", "adfs", adfs.URL, "--ca-file", m.caFile, "--client-cert-file", m.certFile,
 		"--client-key-file", m.keyFile, "--set", "scope_claims=realm_access.roles", "--set", "client_claims=appid")
 	claims := object{"iss": issuer, "appid": "shop", "scp": nil, "realm_access": object{"roles": []string{"nested"}}}
-	request := gateway.Request{Token: adfs.Token("k1", claims)}
+	request := core.Request{Token: adfs.Token("k1", claims)}
 	b.awaitReason("", request)
 	identity, err := b.g.Validate(t.Context(), request)
 	require.NoError(t, err)

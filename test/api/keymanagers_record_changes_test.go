@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -20,11 +20,11 @@ func TestANewRecordGetsNoRevocationsOfAnother(t *testing.T) {
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "1001"})
 	other := testpeer.NewIssuer(t, "other", "none")
 	f.create("key-managers", other.KeyManager(object{"kind": "reference", "value": "other_"}))
-	f.awaitReason("", gateway.Request{Token: other.Token("k1", nil)})
+	f.awaitReason("", core.Request{Token: other.Token("k1", nil)})
 
 	for _, iat := range []any{time.Now().Unix() - 60, nil} {
 		claims := object{"sub": "1001", "iat": iat}
-		f.expect(gateway.Revoked, f.jwt(claims), "the revoked user")
+		f.expect(core.Revoked, f.jwt(claims), "the revoked user")
 		f.expect("", other.Token("k1", claims), "a user of her name at another server")
 	}
 }
@@ -39,10 +39,10 @@ func TestRevocationsAndBlocksHoldWhenARecordGetsAnotherIssuer(t *testing.T) {
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
 	f.patch("key-managers/world", 200, `{"issuer":"`+moved+`","connection":{"client_secret":"s3cret"}}`)
 
-	f.expect(gateway.Revoked, ann, "the revoked user")
+	f.expect(core.Revoked, ann, "the revoked user")
 	f.expect("", bob, "another user")
-	call := func(client string) gateway.Reason {
-		return f.reason(gateway.Request{API: "open", Token: f.jwt(object{"iss": moved, "azp": client, "aud": "urn:open"})})
+	call := func(client string) core.Reason {
+		return f.reason(core.Request{API: "open", Token: f.jwt(object{"iss": moved, "azp": client, "aud": "urn:open"})})
 	}
 	assert.NotEmpty(t, call("shop"))
 	assert.Empty(t, call("till"))
@@ -50,8 +50,8 @@ func TestRevocationsAndBlocksHoldWhenARecordGetsAnotherIssuer(t *testing.T) {
 
 func TestChangingAClaimThatNamesClientOrUserRefusesEarlierTokens(t *testing.T) {
 	t.Parallel()
-	for change, want := range map[string]gateway.Reason{
-		`{"client_claims":["cid","azp"]}`: gateway.Revoked, `{"subject_claim":"employee"}`: gateway.Revoked,
+	for change, want := range map[string]core.Reason{
+		`{"client_claims":["cid","azp"]}`: core.Revoked, `{"subject_claim":"employee"}`: core.Revoked,
 		`{"subject_claim":"sub","scope_claims":["scp"],"max_token_lifetime":7200,"description":"x"}`: "",
 	} {
 		f := newForeignFixture(t, object{"global": true})
@@ -74,12 +74,12 @@ func TestOneKeyManagerTakesTheJWTsWithoutIss(t *testing.T) {
 		return f.jwt(object{"iss": nil, "azp": nil, "client_id": nil, "aud": "shop", "sub": subject, "scopes": []string{"read"}})
 	}
 	user, other := passport("1"), passport("2")
-	f.expect(gateway.UnknownIssuer, user, "before")
+	f.expect(core.UnknownIssuer, user, "before")
 	f.patch("key-managers/world", 200, `{"jwts_without_iss":true,"issuer":null,"connection":{"client_secret":"s3cret"}}`)
 	f.expect("", user, "a user's token")
-	f.expect(gateway.UnknownIssuer, f.jwt(object{"iss": "https://stranger.example"}), "an unknown issuer")
+	f.expect(core.UnknownIssuer, f.jwt(object{"iss": "https://stranger.example"}), "an unknown issuer")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": user})
-	f.expect(gateway.Revoked, user, "after its revocation")
+	f.expect(core.Revoked, user, "after its revocation")
 	f.expect("", other, "another token")
 
 	second := testpeer.NewIssuer(t, "other", "none").KeyManager(object{"kind": "reference", "value": "other_"})
@@ -112,7 +112,7 @@ func TestOwnersRevocationOfACreatedClientReachesAllTenants(t *testing.T) {
 	f.expectIn("acme", "", token, "before")
 	got := revokeAndWait(owner, object{"key_manager": "world", "client_id": "shop"})
 	assert.Contains(t, got["ended"], map[string]any{"key_manager": "world", "kind": "client", "target": "shop", "all_tenants": true})
-	f.expectIn("acme", gateway.Revoked, token, "in another tenant")
+	f.expectIn("acme", core.Revoked, token, "in another tenant")
 }
 
 func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
@@ -125,8 +125,8 @@ func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
 	require.NotNil(t, key)
 	key.ConsumerKey = "next"
 	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
-	f.expect(gateway.Revoked, token, "the first client")
-	f.expect(gateway.Revoked, f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 30}), "if it still exists")
+	f.expect(core.Revoked, token, "the first client")
+	f.expect(core.Revoked, f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 30}), "if it still exists")
 	f.expect("", f.jwt(object{"azp": "next"}), "the new one")
 }
 
@@ -155,5 +155,5 @@ func TestTokenFromDuringASuspensionStaysRefused(t *testing.T) {
 	testwait.Until(t, "the next second", func() bool { return time.Now().Unix() > suspendedAt })
 	f.Expect(200, "PATCH", path, `{"enabled":true}`)
 	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "a later token")
-	f.expect(gateway.Revoked, f.jwt(object{"azp": "shop", "iat": suspendedAt + 1}), "a token from the suspension")
+	f.expect(core.Revoked, f.jwt(object{"azp": "shop", "iat": suspendedAt + 1}), "a token from the suspension")
 }

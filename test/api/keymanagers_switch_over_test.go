@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -47,8 +47,8 @@ func (s *switchOver) formerToken(changes object) string {
 func (s *switchOver) expectActive(want bool, token string) {
 	s.t.Helper()
 	assert.Equal(s.t, want, s.api.Expect(200, "POST", "/oauth2/introspect", "token="+token).JSON["active"])
-	if !testwait.Poll(func() bool { return (s.reason(gateway.Request{Token: token}) == "") == want }) {
-		s.t.Fatalf("the gateway says %q", s.reason(gateway.Request{Token: token}))
+	if !testwait.Poll(func() bool { return (s.reason(core.Request{Token: token}) == "") == want }) {
+		s.t.Fatalf("the gateway says %q", s.reason(core.Request{Token: token}))
 	}
 }
 
@@ -67,7 +67,7 @@ func TestRevocationsReachAFormerServersTokens(t *testing.T) {
 			}
 			receipt := s.Expect(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{name: target})
 			assert.Equal(t, true, receipt.JSON["complete"], receipt.Body)
-			assert.NotEmpty(t, s.reason(gateway.Request{Token: token}), "the receipt is not true")
+			assert.NotEmpty(t, s.reason(core.Request{Token: token}), "the receipt is not true")
 			s.expectActive(false, token)
 			s.expectActive(name == "token", unseen)
 			s.expectActive(name != "all", other)

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -21,14 +21,14 @@ func TestChangedKeySetReplacesTheOldOne(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
-	old := gateway.Request{Token: acme.Token("k1", nil)}
+	old := core.Request{Token: acme.Token("k1", nil)}
 	b.awaitReason("", old)
-	late := gateway.Request{Token: acme.Token("k1", map[string]any{"jti": "late"})}
+	late := core.Request{Token: acme.Token("k1", map[string]any{"jti": "late"})}
 	acme.AddKey("k2")
-	fresh := gateway.Request{Token: acme.Token("k2", nil)}
+	fresh := core.Request{Token: acme.Token("k2", nil)}
 	acme.DropKey("k1")
 	b.awaitReason("", fresh)
-	b.awaitReason(gateway.UnknownKey, late)
+	b.awaitReason(core.UnknownKey, late)
 
 	acme.AddKey("stray")
 	before := acme.KeyFetchCount()
@@ -39,7 +39,7 @@ func TestChangedKeySetReplacesTheOldOne(t *testing.T) {
 		flood.Go(func() {
 			for n := range 500 {
 				head := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"alg":"ES256","typ":"JWT","kid":"random-%d-%d"}`, i, n))
-				if got := b.reason(gateway.Request{Token: head + "." + rest}); got != gateway.UnknownKey {
+				if got := b.reason(core.Request{Token: head + "." + rest}); got != core.UnknownKey {
 					t.Errorf("a random kid: %q", got)
 					return
 				}
@@ -60,14 +60,14 @@ func TestIssuersAreComparedByteByByte(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
-	b.awaitReason("", gateway.Request{Token: acme.Token("k1", nil)})
-	b.awaitReason("", gateway.Request{Token: globex.Token("k1", nil)})
-	for issuer, want := range map[any]gateway.Reason{
-		acme.URL + "/": gateway.UnknownIssuer, strings.ToUpper(acme.URL): gateway.UnknownIssuer,
-		" " + acme.URL: gateway.UnknownIssuer, nil: gateway.UnknownIssuer,
-		globex.URL: gateway.BadSignature, b.node.Ready["issuer"]: gateway.UnknownKey,
+	b.awaitReason("", core.Request{Token: acme.Token("k1", nil)})
+	b.awaitReason("", core.Request{Token: globex.Token("k1", nil)})
+	for issuer, want := range map[any]core.Reason{
+		acme.URL + "/": core.UnknownIssuer, strings.ToUpper(acme.URL): core.UnknownIssuer,
+		" " + acme.URL: core.UnknownIssuer, nil: core.UnknownIssuer,
+		globex.URL: core.BadSignature, b.node.Ready["issuer"]: core.UnknownKey,
 	} {
-		got := b.reason(gateway.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})})
+		got := b.reason(core.Request{Token: acme.Token("k1", map[string]any{"iss": issuer})})
 		assert.Equal(t, want, got, "acme signs for the issuer %v", issuer)
 	}
 }
@@ -87,10 +87,10 @@ func TestKeyManagerReceivesOnlyItsOwnTokens(t *testing.T) {
 			t.Errorf("%v, want a refusal of %s", got, field)
 		}
 	}
-	b.awaitReason("", gateway.Request{Token: "acme_1"})
+	b.awaitReason("", core.Request{Token: "acme_1"})
 	for i := range 50 {
-		b.reason(gateway.Request{Token: fmt.Sprint("acme_", i)})
-		b.reason(gateway.Request{Token: fmt.Sprint("nobodys-", i)})
+		b.reason(core.Request{Token: fmt.Sprint("acme_", i)})
+		b.reason(core.Request{Token: fmt.Sprint("nobodys-", i)})
 	}
 	for _, name := range []string{"globex", "initech"} {
 		assert.Zero(t, b.partners[name].IntrospectionCount(), name)
@@ -103,21 +103,21 @@ func TestHangingKeyManagerAffectsOnlyItsTokens(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	for _, name := range []string{"acme", "globex"} {
-		b.awaitReason("", gateway.Request{Token: name + "_1"})
+		b.awaitReason("", core.Request{Token: name + "_1"})
 	}
 	b.partners["acme"].HangIntrospection()
 	var flood sync.WaitGroup
 	for i := range 200 {
 		flood.Go(func() {
-			got := b.reason(gateway.Request{Token: fmt.Sprint("acme_hangs_", i)})
-			assert.Equal(t, gateway.Unreachable, got, "a token that nobody answers for")
+			got := b.reason(core.Request{Token: fmt.Sprint("acme_hangs_", i)})
+			assert.Equal(t, core.Unreachable, got, "a token that nobody answers for")
 		})
 	}
 	start := time.Now()
 	for i := range 100 {
-		require.Empty(t, b.reason(gateway.Request{Token: fmt.Sprint("globex_", i)}), "a token of another key manager")
-		got := b.reason(gateway.Request{Token: "kr1_" + strings.Repeat("A", 59)})
-		require.Equal(t, gateway.Inactive, got, "an opaque token of ours")
+		require.Empty(t, b.reason(core.Request{Token: fmt.Sprint("globex_", i)}), "a token of another key manager")
+		got := b.reason(core.Request{Token: "kr1_" + strings.Repeat("A", 59)})
+		require.Equal(t, core.Inactive, got, "an opaque token of ours")
 	}
 	t.Logf("200 questions to others in %s", time.Since(start))
 	flood.Wait()

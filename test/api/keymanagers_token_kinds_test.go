@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -22,12 +22,12 @@ func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
-	b.awaitReason("", gateway.Request{Token: acme.Token("k1", nil)})
-	b.checkDecision("an ID token", gateway.Request{Token: acme.Token("k1", object{"claim typ": "ID"})}, gateway.WrongType)
-	b.checkDecision("a logout token", gateway.Request{Token: acme.Token("k1", object{"typ": "logout+jwt"})}, gateway.WrongType)
+	b.awaitReason("", core.Request{Token: acme.Token("k1", nil)})
+	b.checkDecision("an ID token", core.Request{Token: acme.Token("k1", object{"claim typ": "ID"})}, core.WrongType)
+	b.checkDecision("a logout token", core.Request{Token: acme.Token("k1", object{"typ": "logout+jwt"})}, core.WrongType)
 	b.patch("key-managers/acme", 200, `{"access_token_marks":["azpacr"]}`)
-	b.awaitReason("", gateway.Request{Token: acme.Token("k1", object{"scp": nil, "aud": "shop", "azpacr": "1"})})
-	b.checkDecision("without the record's mark", gateway.Request{Token: acme.Token("k1", nil)}, gateway.WrongType)
+	b.awaitReason("", core.Request{Token: acme.Token("k1", object{"scp": nil, "aud": "shop", "azpacr": "1"})})
+	b.checkDecision("without the record's mark", core.Request{Token: acme.Token("k1", nil)}, core.WrongType)
 }
 
 // TestGatewayAndNodeReadPathsAlike checks that gateway and node interpret paths identically.
@@ -39,21 +39,21 @@ func TestGatewayAndNodeReadPathsAlike(t *testing.T) {
 		map[string]any{"path": "/users/admin", "scopes": []string{"admin"}}, map[string]any{"path": "/*", "scopes": []string{}},
 	}})
 	token := b.partners["acme"].Token("k1", nil)
-	at := func(path string) gateway.Request {
-		return gateway.Request{Token: token, API: "users", Method: "GET", URL: path}
+	at := func(path string) core.Request {
+		return core.Request{Token: token, API: "users", Method: "GET", URL: path}
 	}
 	b.awaitReason("", at("/users/5"))
-	for path, want := range map[string]gateway.Reason{
-		"/users/users/admin": gateway.InsufficientScope, "/users/users/admin/?a=b": gateway.InsufficientScope,
-		"/users/users/%61dmin": gateway.InsufficientScope,
-		"/users/users/ADMIN":   gateway.InsufficientScope, "/users//users/admin": gateway.AmbiguousPath,
-		"/users/x/../users/admin": gateway.AmbiguousPath,
-		"/users/admin":            "", "/users": "", "/users-2/x": gateway.UnknownOperation, "/x": gateway.UnknownOperation,
+	for path, want := range map[string]core.Reason{
+		"/users/users/admin": core.InsufficientScope, "/users/users/admin/?a=b": core.InsufficientScope,
+		"/users/users/%61dmin": core.InsufficientScope,
+		"/users/users/ADMIN":   core.InsufficientScope, "/users//users/admin": core.AmbiguousPath,
+		"/users/x/../users/admin": core.AmbiguousPath,
+		"/users/admin":            "", "/users": "", "/users-2/x": core.UnknownOperation, "/x": core.UnknownOperation,
 	} {
 		b.checkDecision(path, at(path), want)
 	}
 	explanation := b.Await(200, "POST", "/admin/v1/explain", `{"token":"`+token+`","api":"users","method":"GET","url":"/users/admin","context_removed":true}`).JSON
-	assert.Equal(t, string(gateway.InsufficientScope), explanation["reason"], "without the context")
+	assert.Equal(t, string(core.InsufficientScope), explanation["reason"], "without the context")
 }
 
 // TestSharedIssuerNeedsBoundClaims checks that creating or updating a shared issuer requires bound claims. A public

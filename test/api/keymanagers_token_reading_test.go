@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 func TestAnUnreadableAnswerIsARefusalWithItsReason(t *testing.T) {
@@ -14,18 +14,18 @@ func TestAnUnreadableAnswerIsARefusalWithItsReason(t *testing.T) {
 	f := newForeignFixture(t, nil)
 	for name, tt := range map[string]struct {
 		answer object
-		want   gateway.Reason
+		want   core.Reason
 	}{
 		"usual":     {object{"client_id": "shop", "scope": "read"}, ""},
-		"endless":   {object{"client_id": "shop", "scope": "read", "exp": 9223372036854775}, gateway.LifetimeExceeded},
-		"date":      {object{"client_id": "shop", "scope": "read", "exp": "soon"}, gateway.Malformed},
-		"no-client": {object{"client_id": nil, "sub": "erin", "scope": "read"}, gateway.Malformed},
-		"refresh":   {object{"client_id": "shop", "scope": "read", "token_use": "refresh_token"}, gateway.WrongType},
+		"endless":   {object{"client_id": "shop", "scope": "read", "exp": 9223372036854775}, core.LifetimeExceeded},
+		"date":      {object{"client_id": "shop", "scope": "read", "exp": "soon"}, core.Malformed},
+		"no-client": {object{"client_id": nil, "sub": "erin", "scope": "read"}, core.Malformed},
+		"refresh":   {object{"client_id": "shop", "scope": "read", "token_use": "refresh_token"}, core.WrongType},
 	} {
 		f.expect(tt.want, f.opaque(name, tt.answer), name)
 	}
 	for _, token := range []string{"world_no-client", f.jwt(object{"azp": nil, "aud": "shop"})} {
-		_, err := f.g.Validate(t.Context(), gateway.Request{Token: token})
+		_, err := f.g.Validate(t.Context(), core.Request{Token: token})
 		assert.ErrorContains(t, err, "client_claims")
 	}
 }
@@ -40,11 +40,11 @@ func TestATokensAgeFollowsFromItsExpiry(t *testing.T) {
 	old := tokens("old", 3500)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "shop"})
 	for i := range old {
-		f.expect(gateway.Revoked, old[i], "a token from before the revocation")
+		f.expect(core.Revoked, old[i], "a token from before the revocation")
 		f.expect("", tokens("new", 3630)[i], "a later one")
-		f.expect(gateway.LifetimeExceeded, tokens("long", 7200)[i], "one with more time left than the record allows")
+		f.expect(core.LifetimeExceeded, tokens("long", 7200)[i], "one with more time left than the record allows")
 	}
-	f.expect(gateway.LifetimeExceeded, f.opaque("endless", object{"client_id": "shop", "scope": "read"}), "one without exp")
+	f.expect(core.LifetimeExceeded, f.opaque("endless", object{"client_id": "shop", "scope": "read"}), "one without exp")
 }
 
 func TestTheRecordSuppliesTheAudienceAndTellsUsersApart(t *testing.T) {
@@ -54,18 +54,18 @@ func TestTheRecordSuppliesTheAudienceAndTellsUsersApart(t *testing.T) {
 		"name": "me", "subscription": "open", "audience": []string{"https://me.example"}, "key_managers": []string{"world"},
 		"operations": []any{object{"path": "/*", "users_only": true}},
 	})
-	expect := func(want gateway.Reason, subject string) {
+	expect := func(want core.Reason, subject string) {
 		t.Helper()
 		for _, token := range []string{f.jwt(object{"sub": subject}), f.opaque(subject, object{"client_id": "shop", "sub": subject})} {
-			f.awaitReason(want, gateway.Request{API: "me", Method: "GET", URL: "/", Token: token})
+			f.awaitReason(want, core.Request{API: "me", Method: "GET", URL: "/", Token: token})
 		}
 	}
-	expect(gateway.WrongAudience, "erin")
+	expect(core.WrongAudience, "erin")
 	f.patch("key-managers/world", 200, `{"default_audience":["https://me.example"]}`)
-	expect(gateway.UsersOnly, "erin")
+	expect(core.UsersOnly, "erin")
 	f.patch("key-managers/world", 200, `{"user_marks":["sub"]}`)
 	expect("", "erin")
-	expect(gateway.UsersOnly, "shop")
+	expect(core.UsersOnly, "shop")
 }
 
 func TestARecordShowsHowItsTokensAreRead(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -24,7 +24,7 @@ type gatewayFixture struct {
 	*fixture
 	audience         []string // of the gateway
 	foreignTTL       time.Duration
-	g                *gateway.Gateway
+	g                *core.Gateway
 	close            func()
 	credential, file string
 	partners         map[string]*testpeer.Issuer
@@ -53,7 +53,7 @@ func newGatewayFixture(t *testing.T) *gatewayFixture {
 func (b *gatewayFixture) startGateway() {
 	b.t.Helper()
 	var err error
-	b.g, err = gateway.New(gateway.Config{
+	b.g, err = core.New(core.Config{
 		Nodes: []string{b.node.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil },
 		CacheFile: b.file, Audience: b.audience, ForeignTTL: b.foreignTTL,
 	})
@@ -64,9 +64,9 @@ func (b *gatewayFixture) startGateway() {
 	b.close = func() { cancel(); <-done }
 }
 
-func (b *gatewayFixture) reason(r gateway.Request) gateway.Reason {
+func (b *gatewayFixture) reason(r core.Request) core.Reason {
 	if _, err := b.g.Validate(b.t.Context(), r); err != nil {
-		return gateway.ReasonOf(err)
+		return core.ReasonOf(err)
 	}
 	return ""
 }
@@ -79,7 +79,7 @@ func (b *gatewayFixture) awaitEvents() {
 }
 
 // awaitReason waits until the gateway's decision for r is want.
-func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
+func (b *gatewayFixture) awaitReason(want core.Reason, r core.Request) {
 	b.t.Helper()
 	if !testwait.Poll(func() bool { return b.reason(r) == want }) {
 		b.t.Fatalf("%q, want %q: %+v", b.reason(r), want, b.g.Explain(b.t.Context(), r))
@@ -87,7 +87,7 @@ func (b *gatewayFixture) awaitReason(want gateway.Reason, r gateway.Request) {
 }
 
 // checkDecision checks the gateway's decision, and that the node explains it identically.
-func (b *gatewayFixture) checkDecision(name string, ask gateway.Request, want gateway.Reason) {
+func (b *gatewayFixture) checkDecision(name string, ask core.Request, want core.Reason) {
 	b.t.Helper()
 	assert.Equal(b.t, want, b.reason(ask), name)
 	explanation := b.Await(200, "POST", "/admin/v1/explain",
@@ -124,12 +124,12 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 		b.createOpenAPI(members)
 	}
 
-	at := func(token, api string) gateway.Request {
-		return gateway.Request{Token: token, API: api, Method: "GET", URL: "/x"}
+	at := func(token, api string) core.Request {
+		return core.Request{Token: token, API: api, Method: "GET", URL: "/x"}
 	}
-	for api, want := range map[string]gateway.Reason{
-		"open": "", "closed": gateway.APIDisabled, "acme-alone": gateway.KeyManagerNotAtAPI,
-		"others": gateway.WrongAudience, "writers": gateway.InsufficientScope,
+	for api, want := range map[string]core.Reason{
+		"open": "", "closed": core.APIDisabled, "acme-alone": core.KeyManagerNotAtAPI,
+		"others": core.WrongAudience, "writers": core.InsufficientScope,
 	} {
 		for _, token := range []string{jwt, opaque} {
 			b.awaitReason(want, at(token, api))
@@ -137,22 +137,22 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 		}
 	}
 
-	b.checkDecision("a detour", gateway.Request{Token: jwt, API: "writers", Method: "GET", URL: "/..%2fb"}, gateway.AmbiguousPath)
-	b.checkDecision("a forged JWT", at(jwt[:len(jwt)-6]+"AAAAAA", "open"), gateway.BadSignature)
-	b.checkDecision("a forged opaque token", at("kr1_"+strings.Repeat("A", 59), "open"), gateway.Inactive)
+	b.checkDecision("a detour", core.Request{Token: jwt, API: "writers", Method: "GET", URL: "/..%2fb"}, core.AmbiguousPath)
+	b.checkDecision("a forged JWT", at(jwt[:len(jwt)-6]+"AAAAAA", "open"), core.BadSignature)
+	b.checkDecision("a forged opaque token", at("kr1_"+strings.Repeat("A", 59), "open"), core.Inactive)
 
 	b.awaitReason("", at(foreign, "open"))
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"token_type":"exchanged","alias":"https://sts.example"}`)
-	b.awaitReason(gateway.ExchangeNeeded, at(foreign, "open"))
-	b.checkDecision("one that is only exchanged", at(foreign, "open"), gateway.ExchangeNeeded)
+	b.awaitReason(core.ExchangeNeeded, at(foreign, "open"))
+	b.checkDecision("one that is only exchanged", at(foreign, "open"), core.ExchangeNeeded)
 
 	b.Await(200, "POST", "/admin/v1/revocations", `{"client_id":"jwt"}`)
-	b.awaitReason(gateway.Revoked, at(jwt, "open"))
-	b.checkDecision("a revoked client's", at(jwt, "open"), gateway.Revoked)
+	b.awaitReason(core.Revoked, at(jwt, "open"))
+	b.checkDecision("a revoked client's", at(jwt, "open"), core.Revoked)
 
 	b.Await(200, "PATCH", "/admin/v1/key-managers/resident", `{"enabled":false}`)
-	b.awaitReason(gateway.KeyManagerDisabled, at(opaque, "open"))
-	b.checkDecision("the built-in one disabled", at(opaque, "open"), gateway.KeyManagerDisabled)
+	b.awaitReason(core.KeyManagerDisabled, at(opaque, "open"))
+	b.checkDecision("the built-in one disabled", at(opaque, "open"), core.KeyManagerDisabled)
 }
 
 // TestGatewayAcceptsForeignTokensWhereAllowed checks that a gateway accepts tokens of three external key managers where
@@ -166,8 +166,8 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 			"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"},
 		},
 	}})
-	get := func(token string) gateway.Request {
-		return gateway.Request{Token: token, API: "orders", Method: "GET", URL: "/orders/5"}
+	get := func(token string) core.Request {
+		return core.Request{Token: token, API: "orders", Method: "GET", URL: "/orders/5"}
 	}
 	b.awaitReason("", get(acme.Token("k1", nil)))
 	who, err := b.g.Validate(t.Context(), get(acme.Token("k1", nil)))
@@ -180,21 +180,21 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	remove.Method = "DELETE"
 	for _, tt := range []struct {
 		name string
-		ask  gateway.Request
-		want gateway.Reason
+		ask  core.Request
+		want core.Reason
 	}{
-		{"another key manager's", get(globex.Token("k1", nil)), gateway.KeyManagerNotAtAPI},
-		{"where no API is named", gateway.Request{Token: globex.Token("k1", nil)}, ""},
-		{"without exp", get(acme.Token("k1", map[string]any{"exp": nil})), gateway.Malformed},
-		{"of another type", get(acme.Token("k1", map[string]any{"typ": "logout+jwt"})), gateway.WrongType},
-		{"expired", get(acme.Token("k1", map[string]any{"exp": 1000})), gateway.Expired},
-		{"signed by another", get(globex.Token("k1", map[string]any{"iss": acme.URL})), gateway.BadSignature},
-		{"a scope that it lacks", remove, gateway.InsufficientScope},
+		{"another key manager's", get(globex.Token("k1", nil)), core.KeyManagerNotAtAPI},
+		{"where no API is named", core.Request{Token: globex.Token("k1", nil)}, ""},
+		{"without exp", get(acme.Token("k1", map[string]any{"exp": nil})), core.Malformed},
+		{"of another type", get(acme.Token("k1", map[string]any{"typ": "logout+jwt"})), core.WrongType},
+		{"expired", get(acme.Token("k1", map[string]any{"exp": 1000})), core.Expired},
+		{"signed by another", get(globex.Token("k1", map[string]any{"iss": acme.URL})), core.BadSignature},
+		{"a scope that it lacks", remove, core.InsufficientScope},
 		{"opaque", get("acme_1234"), ""},
-		{"opaque, of another key manager", get("globex_1234"), gateway.KeyManagerNotAtAPI},
-		{"opaque, by a pattern", gateway.Request{Token: "initech_abcd"}, ""},
-		{"opaque, of nobody", gateway.Request{Token: "umbrella_1234"}, gateway.Malformed},
-		{"an API that is not there", gateway.Request{Token: "acme_1234", API: "none"}, gateway.UnknownAPI},
+		{"opaque, of another key manager", get("globex_1234"), core.KeyManagerNotAtAPI},
+		{"opaque, by a pattern", core.Request{Token: "initech_abcd"}, ""},
+		{"opaque, of nobody", core.Request{Token: "umbrella_1234"}, core.Malformed},
+		{"an API that is not there", core.Request{Token: "acme_1234", API: "none"}, core.UnknownAPI},
 	} {
 		b.checkDecision(tt.name, tt.ask, tt.want)
 	}
@@ -212,12 +212,12 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	b.awaitReason("", one)
 	notify(fmt.Sprintf(`{"type":"token_revocation","accessToken":"one","expiryTime":%d,"tokenType":"JWT","eventId":"e","tenantId":-1234}`, end))
 	notify(fmt.Sprintf(`{"type":"token_revocation","accessToken":"acme_1234","expiryTime":%d,"tokenType":"REFERENCE","tenantDomain":"carbon.super"}`, end))
-	b.awaitReason(gateway.Revoked, one)
-	b.awaitReason(gateway.Revoked, get("acme_1234"))
+	b.awaitReason(core.Revoked, one)
+	b.awaitReason(core.Revoked, get("acme_1234"))
 	assert.Empty(t, b.reason(other), "another token is refused too")
 	notify(fmt.Sprintf(`{"type":"subject_entity_revocation_event","entityId":"bob","entityType":"USER_ID","revocationTime":%d,"properties":{}}`, time.Now().UnixMilli()))
-	b.awaitReason(gateway.Revoked, other)
-	got := b.reason(gateway.Request{Token: globex.Token("k1", nil)})
+	b.awaitReason(core.Revoked, other)
+	got := b.reason(core.Request{Token: globex.Token("k1", nil)})
 	assert.Empty(t, got, "bob of another key manager is refused too")
 }
 
@@ -227,7 +227,7 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
-	ask := func(token string) gateway.Request { return gateway.Request{Token: token} }
+	ask := func(token string) core.Request { return core.Request{Token: token} }
 	one, two := acme.Token("k1", map[string]any{"jti": "one"}), acme.Token("k1", map[string]any{"jti": "two"})
 	other := globex.Token("k1", map[string]any{"jti": "one"})
 	for _, token := range []string{one, two, other, "acme_1234", "acme_5678"} {
@@ -239,13 +239,13 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 	}
 	revoke(200, fmt.Sprintf(`{"key_manager":"acme","token":%q}`, one))
 	revoke(200, `{"key_manager":"acme","token":"acme_1234"}`)
-	b.awaitReason(gateway.Revoked, ask(one))
-	b.awaitReason(gateway.Revoked, ask("acme_1234"))
+	b.awaitReason(core.Revoked, ask(one))
+	b.awaitReason(core.Revoked, ask("acme_1234"))
 	for _, token := range []string{two, other, "acme_5678"} {
 		assert.Empty(t, b.reason(ask(token)), "%s is refused too", token)
 	}
 	revoke(200, `{"key_manager":"acme","client_id":"shop"}`)
-	b.awaitReason(gateway.Revoked, ask(two))
+	b.awaitReason(core.Revoked, ask(two))
 	assert.Empty(t, b.reason(ask(other)), "a client of that name at another key manager is refused too")
 	revoke(404, `{"key_manager":"nobody","client_id":"shop"}`)
 	revoke(400, `{"key_manager":"acme","key_id":"k1"}`)
@@ -258,7 +258,7 @@ func TestChangesReachGateways(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.createOpenAPI(map[string]any{"name": "orders", "subscription": "open"})
-	bob := gateway.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders", Method: "GET", URL: "/1"}
+	bob := core.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders", Method: "GET", URL: "/1"}
 	b.awaitReason("", bob)
 	change := func(path, body string) {
 		t.Helper()
@@ -266,16 +266,16 @@ func TestChangesReachGateways(t *testing.T) {
 	}
 	changes := []struct {
 		path, on, off string
-		refused       gateway.Reason
+		refused       core.Reason
 	}{
-		{"key-managers/acme", `{"enabled":false}`, `{"enabled":true}`, gateway.KeyManagerDisabled},
-		{"apis/orders", `{"key_managers":["globex","resident"]}`, `{"key_managers":"all","open_to":["acme"]}`, gateway.KeyManagerNotAtAPI},
-		{"apis/orders", `{"operations":[{"method":"GET","path":"/{id}","scopes":["admin"]}]}`, `{"operations":null}`, gateway.InsufficientScope},
+		{"key-managers/acme", `{"enabled":false}`, `{"enabled":true}`, core.KeyManagerDisabled},
+		{"apis/orders", `{"key_managers":["globex","resident"]}`, `{"key_managers":"all","open_to":["acme"]}`, core.KeyManagerNotAtAPI},
+		{"apis/orders", `{"operations":[{"method":"GET","path":"/{id}","scopes":["admin"]}]}`, `{"operations":null}`, core.InsufficientScope},
 	}
 	for _, c := range changes {
 		for _, step := range []struct {
 			body string
-			want gateway.Reason
+			want core.Reason
 		}{{c.on, c.refused}, {c.off, ""}} {
 			head := b.g.Status().Head
 			change(c.path, step.body)
@@ -289,11 +289,11 @@ func TestChangesReachGateways(t *testing.T) {
 	b.createOpenAPI(map[string]any{"name": "late", "subscription": "open", "key_managers": []string{"globex"}})
 	b.Await(204, "DELETE", "/admin/v1/apis/orders", nil)
 	b.startGateway()
-	other := gateway.Request{Token: b.partners["globex"].Token("k1", nil), API: "late"}
+	other := core.Request{Token: b.partners["globex"].Token("k1", nil), API: "late"}
 	b.awaitReason("", other)
-	b.awaitReason(gateway.UnknownAPI, bob)
+	b.awaitReason(core.UnknownAPI, bob)
 	bob.API = ""
-	b.awaitReason(gateway.KeyManagerDisabled, bob)
+	b.awaitReason(core.KeyManagerDisabled, bob)
 	assert.Zero(t, b.g.Status().Counts.Snapshots, "the gateway began anew")
 }
 
@@ -307,8 +307,8 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 		b.createOpenAPI(map[string]any{"name": fmt.Sprint("api-", i), "subscription": "open"})
 	}
 
-	at := func(token string, i int) gateway.Request {
-		return gateway.Request{Token: token, API: fmt.Sprint("api-", i%1000)}
+	at := func(token string, i int) core.Request {
+		return core.Request{Token: token, API: fmt.Sprint("api-", i%1000)}
 	}
 	tokens := map[string][]string{}
 	for name, p := range b.partners {
@@ -335,11 +335,11 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":false}`)
 	for i, token := range tokens["acme"] {
-		b.awaitReason(gateway.KeyManagerDisabled, at(token, i))
+		b.awaitReason(core.KeyManagerDisabled, at(token, i))
 	}
 	for i := range 1000 {
 		got := b.reason(at(tokens["acme"][i%2], i))
-		require.Equal(t, gateway.KeyManagerDisabled, got, "a token of the disabled key manager at API %d", i)
+		require.Equal(t, core.KeyManagerDisabled, got, "a token of the disabled key manager at API %d", i)
 	}
 
 	stop()
@@ -371,9 +371,9 @@ func TestGatewayLearnsItsTenantFromItsCredential(t *testing.T) {
 	b.forTenant("shop").createOpenAPI(object{"name": "orders", "subscription": "open"})
 	ours, shopToken := issue("/t/shop", "jwt"), issue("", "jwt")
 
-	b.awaitReason("", gateway.Request{Token: ours}) // a gateway for all tenants, without further configuration
-	b.awaitReason("", gateway.Request{Token: shopToken})
-	b.awaitReason(gateway.UnknownAPI, gateway.Request{Token: ours, API: "orders"})
+	b.awaitReason("", core.Request{Token: ours}) // a gateway for all tenants, without further configuration
+	b.awaitReason("", core.Request{Token: shopToken})
+	b.awaitReason(core.UnknownAPI, core.Request{Token: ours, API: "orders"})
 
 	b.close()
 	b.credential = b.create("gateways", map[string]any{"name": "shop", "tenants": []string{"shop"}})["credential"].(string)
@@ -383,14 +383,14 @@ func TestGatewayLearnsItsTenantFromItsCredential(t *testing.T) {
 		"a partner's opaque one": "partner_1",
 	} {
 		for _, api := range []string{"", "orders"} {
-			b.awaitReason("", gateway.Request{Token: token, API: api})
-			who, err := b.g.Validate(t.Context(), gateway.Request{Token: token, API: api})
+			b.awaitReason("", core.Request{Token: token, API: api})
+			who, err := b.g.Validate(t.Context(), core.Request{Token: token, API: api})
 			require.NoError(t, err, "%s at %q", name, api)
 			assert.Equal(t, "shop", who.Tenant, "%s at %q", name, api)
 		}
 	}
 	partnerToken := b.partners["acme"].Token("k1", nil)
 	for name, token := range map[string]string{"a JWT of default": shopToken, "a JWT of default's partner": partnerToken} {
-		assert.Equal(t, gateway.UnknownIssuer, b.reason(gateway.Request{Token: token}), name)
+		assert.Equal(t, core.UnknownIssuer, b.reason(core.Request{Token: token}), name)
 	}
 }

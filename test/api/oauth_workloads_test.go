@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
@@ -114,7 +114,7 @@ func TestAKeyManagersDocuments(t *testing.T) {
 	manager["name"], manager["issuer"] = "bucket", issuer
 	manager["certificates"] = map[string]any{"kind": "jwks", "value": issuer + "/keys"}
 	b.create("key-managers", manager)
-	b.awaitReason("", gateway.Request{
+	b.awaitReason("", core.Request{
 		Token: signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "bob", "azp": "shop", "scp": "read"}),
 	})
 	found := b.Await(200, "POST", "/admin/v1/key-managers/bucket/check", nil).Body

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -124,8 +124,8 @@ func TestATenantWorksWithItsLargestTokens(t *testing.T) {
 	assert.Equal(t, true, s.As(auth).Expect(200, "POST", "/oauth2/introspect", "token="+token).JSON["active"])
 	s.As(auth).Expect(200, "POST", "/oauth2/revoke", "token="+token)
 	testwait.Until(t, "the gateway's refusal", func() bool {
-		_, err := g.Validate(t.Context(), gateway.Request{Token: token})
-		return gateway.ReasonOf(err) == gateway.Revoked
+		_, err := g.Validate(t.Context(), core.Request{Token: token})
+		return core.ReasonOf(err) == core.Revoked
 	})
 
 	s.create("roles", map[string]any{"name": "admin"})
@@ -195,6 +195,6 @@ func TestARefusalNamesAnUnsupportedAlgorithm(t *testing.T) {
 	form := withAssertion(url.Values{"grant_type": {"client_credentials"}}, jwt)
 	assert.Contains(t, causeOf(s.As("").Expect(401, "POST", "/oauth2/token", form)), "ES256K")
 	g := startGatewayAt(t, &s.Client, "edge", s.expectSigned(s.newSigningClient(""), "ES256"))
-	_, err := g.Validate(t.Context(), gateway.Request{Token: jwt})
+	_, err := g.Validate(t.Context(), core.Request{Token: jwt})
 	assert.ErrorContains(t, err, "ES256K")
 }

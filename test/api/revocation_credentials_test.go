@@ -21,7 +21,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/identity/saml"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
@@ -46,7 +46,7 @@ type credentialRow struct {
 	from  string          // the parts, separated by spaces
 	// obtain makes a credential. A bearer credential is returned as a request, and is checked at the node and the
 	// gateway. For any other, works uses it once.
-	obtain func(w *world) (bearer gateway.Request, works func() bool)
+	obtain func(w *world) (bearer core.Request, works func() bool)
 }
 
 // grantsOfRealPeers are the grants whose tokens need a real directory. The named tests end them.
@@ -60,20 +60,20 @@ var searched = []string{string(oauth.GrantRefreshToken), "access token", "opaque
 
 func credentialRows() []credentialRow {
 	bearer := func(name string, grant oauth.GrantType, from string, obtain func(w *world) Response) credentialRow {
-		return credentialRow{name, grant, from, func(w *world) (gateway.Request, func() bool) {
-			return gateway.Request{Token: obtain(w).Field("access_token")}, nil
+		return credentialRow{name, grant, from, func(w *world) (core.Request, func() bool) {
+			return core.Request{Token: obtain(w).Field("access_token")}, nil
 		}}
 	}
 
 	grant := func(name, from string, obtain func(w *world) url.Values) credentialRow {
-		return credentialRow{name, "", from, func(w *world) (gateway.Request, func() bool) {
+		return credentialRow{name, "", from, func(w *world) (core.Request, func() bool) {
 			form := obtain(w)
-			return gateway.Request{}, func() bool { return w.as("web").Send("POST", "/oauth2/token", form).Status == 200 }
+			return core.Request{}, func() bool { return w.as("web").Send("POST", "/oauth2/token", form).Status == 200 }
 		}}
 	}
 
 	other := func(name, from string, obtain func(w *world) func() bool) credentialRow {
-		return credentialRow{name, "", from, func(w *world) (gateway.Request, func() bool) { return gateway.Request{}, obtain(w) }}
+		return credentialRow{name, "", from, func(w *world) (core.Request, func() bool) { return core.Request{}, obtain(w) }}
 	}
 
 	own := newForm("grant_type", "client_credentials")
@@ -117,16 +117,16 @@ func credentialRows() []credentialRow {
 		bearer("agent's token", oauth.GrantClientCredentials, "tenant key account provider agent", func(w *world) Response {
 			return w.agent.Await(200, "POST", "/oauth2/token", own)
 		}),
-		{"implicit token", oauth.GrantImplicit, ofSession + " key", func(w *world) (gateway.Request, func() bool) {
+		{"implicit token", oauth.GrantImplicit, ofSession + " key", func(w *world) (core.Request, func() bool) {
 			p := w.authorize("implicit", "openid read", "response_type", "id_token token", "code_challenge", "", "code_challenge_method", "")
 			got, err := url.ParseQuery(p.ExternalURL.Fragment)
 			require.NoError(w.t, err)
-			return gateway.Request{Token: got.Get("access_token")}, nil
+			return core.Request{Token: got.Get("access_token")}, nil
 		}},
-		{"API key", "", "tenant application apikey", func(w *world) (gateway.Request, func() bool) {
+		{"API key", "", "tenant application apikey", func(w *world) (core.Request, func() bool) {
 			apiKey := w.Await(201, "POST", apps+"/"+w.app+"/api-keys", object{"apis": []string{"orders"}})
 			w.keyID = apiKey.Field("id")
-			return gateway.Request{APIKey: apiKey.Field("key"), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}, nil
+			return core.Request{APIKey: apiKey.Field("key"), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}, nil
 		}},
 		grant("ID token", ofSession+" key grant", func(w *world) url.Values { return idTokenForm(w.login) }),
 		other("vouched user's ID token", ofVouched, func(w *world) func() bool {
@@ -328,12 +328,12 @@ func TestEveryWayToEndAccessOnEveryCredential(t *testing.T) {
 	edge.credential = text(edge.create("gateways", object{"name": "edge"}), "credential")
 	edge.startGateway()
 	t.Cleanup(func() { edge.close() })
-	edge.awaitReason(gateway.Malformed, gateway.Request{Token: "a.b.c"})
+	edge.awaitReason(core.Malformed, core.Request{Token: "a.b.c"})
 	idp, rows := testsaml.New(t, "urn:idp"), credentialRows()
 
 	for round, e := range waysToEnd() {
 		w := newWorld(provider, edge, idp, round)
-		requests, checks := make([]gateway.Request, len(rows)), make([]func() bool, len(rows))
+		requests, checks := make([]core.Request, len(rows)), make([]func() bool, len(rows))
 		for i, row := range rows {
 			requests[i], checks[i] = row.obtain(w)
 		}
@@ -567,7 +567,7 @@ func (w *world) awaitGateway() {
 }
 
 // expectAccepted checks what the node and the gateway say of a token or an API key.
-func (w *world) expectAccepted(r gateway.Request, want bool, name string) {
+func (w *world) expectAccepted(r core.Request, want bool, name string) {
 	w.t.Helper()
 	var atNode bool
 	if r.APIKey != "" {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // TestRevocationFollowsExchangeChain revokes a part of the chain a, b, c, d, in which b presents an actor
@@ -42,7 +42,7 @@ func TestRevocationFollowsExchangeChain(t *testing.T) {
 					"grant_types": []string{"client_credentials", exchange}, "token_exchange_subjects": []string{b.issuer},
 				})["client_secret"].(string)
 				token := b.AsClient(id, secret).Await(200, "POST", "/oauth2/token", newForm(form...)).Field("access_token")
-				b.awaitReason("", gateway.Request{Token: token})
+				b.awaitReason("", core.Request{Token: token})
 				return token
 			}
 			derive := func(name, from string, form ...string) string {
@@ -63,11 +63,11 @@ func TestRevocationFollowsExchangeChain(t *testing.T) {
 					t.Errorf("%s, %v: the token of exchange %d is still active", format, tt, n+1)
 					continue
 				}
-				b.awaitReason(gateway.Revoked, gateway.Request{Token: token})
+				b.awaitReason(core.Revoked, core.Request{Token: token})
 			}
 
 			assert.True(t, e.isActive(root), "%s, %v: the original token was revoked", format, tt)
-			assert.Empty(t, b.reason(gateway.Request{Token: root}), "%s, %v: the original token was revoked", format, tt)
+			assert.Empty(t, b.reason(core.Request{Token: root}), "%s, %v: the original token was revoked", format, tt)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -31,11 +31,11 @@ func TestStoppingATreeByItsIDReachesAnotherServersToken(t *testing.T) {
 			jwt := f.jwt(object{"iss": issuer, "aud": "sts", "jti": id})
 			token, kept := gate.exchangeJWT(200, jwt), gate.exchangeJWT(200, f.jwt(object{"iss": issuer, "aud": "sts"}))
 			f.Expect(200, "POST", "/admin/v1/"+path, object{"root": id})
-			f.expect(gateway.Revoked, token, id)
+			f.expect(core.Revoked, token, id)
 			f.expect("", kept, "another tree")
 			gate.exchangeJWT(400, jwt)
 		}
-		f.expect(gateway.Revoked, f.jwt(object{"jti": path + f.world.URL}), "the token itself")
+		f.expect(core.Revoked, f.jwt(object{"jti": path + f.world.URL}), "the token itself")
 	}
 }
 
@@ -53,7 +53,7 @@ func TestNoReceiptIsCompleteForATokenThatItsServerDoesNotKnow(t *testing.T) {
 	got := revokeAndWait(&f.Client, object{"key_manager": "world", "token": "world_ab"})
 	assert.Equal(t, false, got["complete"])
 	assert.Empty(t, got["ended"])
-	f.expect(gateway.Revoked, f.opaque("ab", object{"scope": "read"}), "the text is revoked all the same")
+	f.expect(core.Revoked, f.opaque("ab", object{"scope": "read"}), "the text is revoked all the same")
 	assert.Equal(t, true, revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})["complete"])
 }
 
@@ -69,9 +69,9 @@ func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
 			server.Expect(200, "POST", "/internal/data/v1/notify", object{
 				"type": "token_revocation", "accessToken": sent, "tokenType": kind, "expiryTime": time.Now().Add(time.Hour).UnixMilli(),
 			})
-			f.expect(gateway.Revoked, token, sent)
+			f.expect(core.Revoked, token, sent)
 		}
-		f.expect(gateway.Revoked, exchanged, "exchanged from id"+kind)
+		f.expect(core.Revoked, exchanged, "exchanged from id"+kind)
 	}
 	feed := f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body
 	assert.NotContains(t, feed, "world_a")
@@ -87,7 +87,7 @@ func TestANoticePublishesNoTokenThatAPatternKnows(t *testing.T) {
 	server.Expect(200, "POST", "/internal/data/v1/notify", object{
 		"type": "token_revocation", "accessToken": token, "tokenType": "JWT", "expiryTime": time.Now().Add(time.Hour).UnixMilli(),
 	})
-	f.expect(gateway.Revoked, token, "after the notice")
+	f.expect(core.Revoked, token, "after the notice")
 	assert.NotContains(t, f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body, token)
 }
 
@@ -107,18 +107,18 @@ func TestAJWTThatOnlyItsServerCanVerifyKeepsItsLimitsAndItsID(t *testing.T) {
 	}
 	jwt := f.jwt(nil)
 	f.expect("", active(jwt, "HS256"), "plain")
-	f.awaitReason(gateway.Bound, gateway.Request{Token: active(f.jwt(object{"cnf": object{"jkt": strings.Repeat("A", 43)}}), "HS256")})
-	f.awaitReason(gateway.Inactive, gateway.Request{Token: active(f.jwt(object{"sub": 7}), "HS256")})
-	f.awaitReason(gateway.Inactive, gateway.Request{Token: active(strings.Replace(jwt, ".", "..", 1), "HS256")})
+	f.awaitReason(core.Bound, core.Request{Token: active(f.jwt(object{"cnf": object{"jkt": strings.Repeat("A", 43)}}), "HS256")})
+	f.awaitReason(core.Inactive, core.Request{Token: active(f.jwt(object{"sub": 7}), "HS256")})
+	f.awaitReason(core.Inactive, core.Request{Token: active(strings.Replace(jwt, ".", "..", 1), "HS256")})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": active(jwt, "HS256")})
-	f.expect(gateway.Revoked, active(jwt, "HS384"), "another text with its jti")
+	f.expect(core.Revoked, active(jwt, "HS384"), "another text with its jti")
 
 	jwt = f.jwt(nil)
 	server := f.As("Bearer " + text(f.create("key-managers/world/notify-credential", nil), "credential"))
 	server.Expect(200, "POST", "/internal/data/v1/notify", object{
 		"type": "token_revocation", "accessToken": active(jwt, "HS256"), "expiryTime": time.Now().Add(time.Hour).UnixMilli(),
 	})
-	f.expect(gateway.Revoked, active(jwt, "HS384"), "after a notice")
+	f.expect(core.Revoked, active(jwt, "HS384"), "after a notice")
 }
 
 func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
@@ -127,7 +127,7 @@ func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob"})
 	later := time.Now().Unix() + 20
-	for want, told := range map[gateway.Reason]int64{"": later, gateway.Revoked: later - 600} {
+	for want, told := range map[core.Reason]int64{"": later, core.Revoked: later - 600} {
 		jwt := f.jwt(object{"sub": "bob", "iat": later, "auth_time": later})
 		f.answers.Store(jwt, object{"active": true, "scope": "read", "auth_time": told})
 		f.expect(want, jwt, "the answer has the earlier login")
@@ -143,8 +143,8 @@ func TestAnIntrospectionMakesNoJWTLookNewerOrValidSooner(t *testing.T) {
 	f.answers.Store(older, object{"active": true, "scope": "read", "iat": now + 20})
 	f.answers.Store(early, object{"active": true, "scope": "read", "nbf": now - 100})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
-	f.expect(gateway.Revoked, older, "it was issued before the revocation")
-	f.awaitReason(gateway.NotYetValid, gateway.Request{Token: early})
+	f.expect(core.Revoked, older, "it was issued before the revocation")
+	f.awaitReason(core.NotYetValid, core.Request{Token: early})
 }
 
 func TestAJWTWithAVeryLongIDCanBeRevoked(t *testing.T) {
@@ -153,7 +153,7 @@ func TestAJWTWithAVeryLongIDCanBeRevoked(t *testing.T) {
 	jwt := f.jwt(object{"jti": strings.Repeat("x", 1025)})
 	f.expect("", jwt, "before")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": jwt})
-	f.expect(gateway.Revoked, jwt, "after")
+	f.expect(core.Revoked, jwt, "after")
 }
 
 func TestAnIntrospectionDoesNotProlongAJWT(t *testing.T) {
@@ -165,7 +165,7 @@ func TestAnIntrospectionDoesNotProlongAJWT(t *testing.T) {
 		jwt := f.jwt(object{"exp": end})
 		f.answers.Store(jwt, object{"active": true, "scope": "read", "exp": told})
 		f.expect("", jwt, "it is valid")
-		identity, err := f.g.Validate(t.Context(), gateway.Request{Token: jwt})
+		identity, err := f.g.Validate(t.Context(), core.Request{Token: jwt})
 		require.NoError(t, err)
 		assert.Equal(t, want, identity.Expires)
 	}
@@ -192,7 +192,7 @@ func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 	}
 	for what, token := range map[string]string{"of the sandbox key": trial, "exchanged before it became one": exchanged} {
 		f.expect("", token, what)
-		identity, err := f.g.Validate(t.Context(), gateway.Request{Token: token})
+		identity, err := f.g.Validate(t.Context(), core.Request{Token: token})
 		require.NoError(t, err)
 		assert.Equal(t, "SANDBOX", identity.KeyType, what)
 	}
@@ -212,7 +212,7 @@ func (f *foreignFixture) addWorldAs(name, issuer string, isGlobal bool) {
 		"name": name, "type": "oidc", "issuer": issuer, "global": isGlobal,
 		"certificates": object{"kind": "jwks", "value": f.world.URL + "/jwks"},
 	})
-	f.awaitReason("", gateway.Request{Token: f.jwt(object{"iss": issuer, "iat": time.Now().Unix() + 30})})
+	f.awaitReason("", core.Request{Token: f.jwt(object{"iss": issuer, "iat": time.Now().Unix() + 30})})
 }
 
 // addIDJAGClient returns a client, and a function that signs ID-JAGs of otherIssuer for it.
@@ -248,13 +248,13 @@ func TestATokenFromAFastClockStaysRevokedWhenItLeavesTheCache(t *testing.T) {
 	f.foreignTTL = time.Second
 	f.startGateway()
 	ahead := time.Now().Unix() + 50
-	early := gateway.Request{Token: f.opaque("early", object{"sub": "ann", "iat": ahead, "exp": ahead + 600})}
+	early := core.Request{Token: f.opaque("early", object{"sub": "ann", "iat": ahead, "exp": ahead + 600})}
 	f.awaitReason("", early)
 	seenAt := time.Now()
 	f.revokeAt("world", "subject", "ann")
 	testwait.Until(t, "the cached answer is too old", func() bool { return time.Since(seenAt) > f.foreignTTL })
 	for range 3 {
-		assert.Equal(t, gateway.Revoked, f.reason(early))
+		assert.Equal(t, core.Revoked, f.reason(early))
 	}
 	f.expect("", f.opaque("later", object{"sub": "ann", "iat": ahead + 1}), "a later token")
 }
@@ -281,7 +281,7 @@ func TestAGlobalKeyManagerIsAskedAboutATenantsAssertions(t *testing.T) {
 			token := ask("access_token")
 			f.expectIn("acme", "", token, user)
 			revokeAndWait(admin, object{"key_manager": "world", "subject": user})
-			f.expectIn("acme", gateway.Revoked, token, user)
+			f.expectIn("acme", core.Revoked, token, user)
 			assert.Equal(t, refusal, ask("error"), "revoked by a name that only the answer has")
 		}
 	}
@@ -307,13 +307,13 @@ func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testi
 
 		for _, c := range []struct {
 			issuer, patch string
-			want          gateway.Reason
+			want          core.Reason
 		}{
 			{f.world.URL, `{"description":"new"}`, ""},
-			{f.world.URL, `{"client_claims":["app","azp"]}`, gateway.Revoked},
+			{f.world.URL, `{"client_claims":["app","azp"]}`, core.Revoked},
 			{f.world.URL, `{"scope_claims":["permissions"]}`, ""},
-			{f.world.URL, `{"subject_claim":"uid"}`, gateway.Revoked},
-			{f.world.URL, `{"self_validate_jwt":false}`, gateway.Revoked},
+			{f.world.URL, `{"subject_claim":"uid"}`, core.Revoked},
+			{f.world.URL, `{"self_validate_jwt":false}`, core.Revoked},
 			{otherIssuer, `{"subject_claim":"email"}`, ""},
 		} {
 			claims := object{"iss": c.issuer, "aud": "sts", "scp": nil, "uid": "u7", "iat": time.Now().Unix() + 3} // after any cut-off
@@ -359,7 +359,7 @@ func TestAQualifiedSubjectMeansHerPlainNameToo(t *testing.T) {
 	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": f.world.URL + "#ann"})
 	f.expect("", token, "the same subject at another issuer")
 	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": otherIssuer + "#ann"})
-	f.expect(gateway.Revoked, token, "her own issuer")
+	f.expect(core.Revoked, token, "her own issuer")
 }
 
 func TestARepeatedRevocationWaitsForTheIDThatItHasLearned(t *testing.T) {
@@ -389,9 +389,9 @@ func TestAnIntrospectionInFlightIsNotKeptUnderNewSettings(t *testing.T) {
 		change()
 		return object{"active": true, "client_id": "shop", "scope": "read", "sub": "1", "uid": "ann"}
 	}))
-	assert.NotEmpty(t, f.reason(gateway.Request{Token: "world_abc"}))
+	assert.NotEmpty(t, f.reason(core.Request{Token: "world_abc"}))
 	testwait.Receive(t, "the change", changed)
-	f.expect(gateway.Revoked, "world_abc", "by the new claim")
+	f.expect(core.Revoked, "world_abc", "by the new claim")
 }
 
 func TestAValidTokenPassesIfItsKeyManagerChangesDuringItsIntrospection(t *testing.T) {
@@ -407,7 +407,7 @@ func TestAValidTokenPassesIfItsKeyManagerChangesDuringItsIntrospection(t *testin
 			change()
 			return object{"active": true, "client_id": "shop", "scope": "read", "sub": "1"}
 		}))
-		return f.reason(gateway.Request{Token: "world_" + name}) == ""
+		return f.reason(core.Request{Token: "world_" + name}) == ""
 	})
 }
 
@@ -418,20 +418,20 @@ func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
 	gate := f.addExchanger()
 	for _, step := range []struct {
 		patch string
-		want  gateway.Reason
+		want  core.Reason
 	}{
-		{`{"bound_claims":{"sub":["ann"]}}`, gateway.Revoked},
+		{`{"bound_claims":{"sub":["ann"]}}`, core.Revoked},
 		{`{"bound_claims":{"sub":["ann","bob"]}}`, ""},
-		{`{"bound_claims":{"sub":["ann"]}}`, gateway.Revoked},
-		{`{"clients":["gate"]}`, gateway.Revoked},
-		{`{"scopes":["read"]}`, gateway.Revoked},
+		{`{"bound_claims":{"sub":["ann"]}}`, core.Revoked},
+		{`{"clients":["gate"]}`, core.Revoked},
+		{`{"scopes":["read"]}`, core.Revoked},
 		{`{"bound_claims":null,"clients":[],"scopes":[]}`, ""},
 		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann","bob"]}}]}`, ""},
-		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann"]}}]}`, gateway.Revoked},
+		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann"]}}]}`, core.Revoked},
 		{`{"max_lifetime":7200,"claim_mapping":[{"remote":"azp","local":"origin"}]}`, ""},
-		{`{"max_lifetime":1800}`, gateway.Revoked},
-		{`{"claim_mapping":[]}`, gateway.Revoked},
-		{`{"token_exchange":false}`, gateway.Revoked},
+		{`{"max_lifetime":1800}`, core.Revoked},
+		{`{"claim_mapping":[]}`, core.Revoked},
+		{`{"token_exchange":false}`, core.Revoked},
 	} {
 		token := gate.exchangeJWT(200, f.jwt(object{"iss": otherIssuer, "aud": "sts", "sub": "ann"}))
 		f.patch("trusted-issuers/~"+base64.RawURLEncoding.EncodeToString([]byte(otherIssuer)), 200, step.patch)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -50,7 +50,7 @@ func newForeignFixture(t *testing.T, members object) *foreignFixture {
 	f.audience = []string{"*"}
 	f.startGateway()
 	t.Cleanup(func() { f.close() })
-	f.awaitReason("", gateway.Request{Token: f.jwt(object{"exp": time.Now().Unix() + 60})})
+	f.awaitReason("", core.Request{Token: f.jwt(object{"exp": time.Now().Unix() + 60})})
 	return f
 }
 
@@ -69,15 +69,15 @@ func (f *foreignFixture) opaque(name string, answer object) string {
 // addTenant returns the administrator of a new tenant, once the gateway serves it.
 func (f *foreignFixture) addTenant(id string) *Client {
 	admin := f.createTenant(id)
-	f.awaitReason("", gateway.Request{Tenant: id, Token: f.jwt(nil)})
+	f.awaitReason("", core.Request{Tenant: id, Token: f.jwt(nil)})
 	return admin
 }
 
 // expectIn checks what the gateway and the node say of a token in a tenant.
-func (f *foreignFixture) expectIn(tenant string, want gateway.Reason, token, what string) {
+func (f *foreignFixture) expectIn(tenant string, want core.Reason, token, what string) {
 	f.t.Helper()
 	testwait.Until(f.t, "the gateway has all events", func() bool { return f.g.Status().Head == f.node.LocalView().Head() })
-	assert.Equal(f.t, want, f.reason(gateway.Request{Tenant: tenant, Token: token}), "the gateway in %s: %s", tenant, what)
+	assert.Equal(f.t, want, f.reason(core.Request{Tenant: tenant, Token: token}), "the gateway in %s: %s", tenant, what)
 	path := "/admin/v1/explain"
 	if tenant != "default" {
 		path = "/t/" + tenant + path
@@ -86,7 +86,7 @@ func (f *foreignFixture) expectIn(tenant string, want gateway.Reason, token, wha
 	assert.Equal(f.t, string(want), explained.Field("reason"), "the node in %s: %s", tenant, what)
 }
 
-func (f *foreignFixture) expect(want gateway.Reason, token, what string) {
+func (f *foreignFixture) expect(want core.Reason, token, what string) {
 	f.t.Helper()
 	f.expectIn("default", want, token, what)
 }
@@ -138,21 +138,21 @@ func TestATenantsRevocationCountsOnlyThere(t *testing.T) {
 			token := f.jwt(object{"azp": client})
 			f.expectIn(tenant, "", token, client)
 			end(client)
-			f.expectIn(tenant, gateway.Revoked, token, client)
+			f.expectIn(tenant, core.Revoked, token, client)
 			f.expectIn(other, "", token, client)
 		}
 	}
 	everywhere, token := f.jwt(object{"sub": "ann"}), f.jwt(nil)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
-	f.expectIn("acme", gateway.Revoked, everywhere, "the operator's revocation")
+	f.expectIn("acme", core.Revoked, everywhere, "the operator's revocation")
 	revokeAndWait(&f.Client, object{"all": true})
-	f.expect(gateway.Revoked, token, "all of the tenant")
+	f.expect(core.Revoked, token, "all of the tenant")
 	f.expectIn("acme", "", token, "all of another tenant")
 
 	f.Expect(200, "POST", "/admin/v1/tenants/acme/suspend", nil)
-	f.awaitReason(gateway.UnknownIssuer, gateway.Request{Tenant: "acme", Token: token})
+	f.awaitReason(core.UnknownIssuer, core.Request{Tenant: "acme", Token: token})
 	f.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
-	f.awaitReason("", gateway.Request{Tenant: "acme", Token: token})
+	f.awaitReason("", core.Request{Tenant: "acme", Token: token})
 }
 
 func TestRevokingAllEndsEveryKeyManagersTokens(t *testing.T) {
@@ -168,7 +168,7 @@ func TestRevokingAllEndsEveryKeyManagersTokens(t *testing.T) {
 
 	revokeAndWait(&f.Client, object{"all": true, "key_manager": "world"})
 	for what, token := range map[string]string{"a JWT": source, "an opaque token": opaque, "an exchanged token": exchanged} {
-		f.expect(gateway.Revoked, token, what)
+		f.expect(core.Revoked, token, what)
 	}
 	gate.Expect(400, "POST", "/oauth2/token", form)
 	later := f.jwt(object{"iat": time.Now().Unix() + 30})
@@ -176,25 +176,25 @@ func TestRevokingAllEndsEveryKeyManagersTokens(t *testing.T) {
 	assert.Nil(t, revokeAndWait(&f.Client, object{"all": true, "key_manager": "resident"})["ended"])
 
 	f.patch("key-managers/world", 200, `{"issuer":"https://moved.example","connection":{"client_secret":"s3cret"}}`)
-	f.expect(gateway.Revoked, opaque, "after a change of the issuer")
+	f.expect(core.Revoked, opaque, "after a change of the issuer")
 }
 
 func TestTokensAreReadAsTheirServersWriteThem(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
 	now := time.Now().Unix()
-	f.expect(gateway.WrongType, f.opaque("refresh", object{"client_id": "shop", "iat": now, "exp": now + 600}), "Spring's refresh token")
+	f.expect(core.WrongType, f.opaque("refresh", object{"client_id": "shop", "iat": now, "exp": now + 600}), "Spring's refresh token")
 	f.expect("", f.opaque("typed", object{"client_id": "shop", "token_type": "Bearer"}), "a token with a type")
-	f.expect(gateway.WrongType, f.opaque("code", object{"scope": "read", "token_type": "authorization_code"}), "another type")
+	f.expect(core.WrongType, f.opaque("code", object{"scope": "read", "token_type": "authorization_code"}), "another type")
 
 	django := f.opaque("django", object{"client_id": "web", "username": "alice", "scope": "read", "exp": now + 600})
-	who, err := f.g.Validate(t.Context(), gateway.Request{Token: django})
+	who, err := f.g.Validate(t.Context(), core.Request{Token: django})
 	if assert.NoError(t, err) {
 		assert.Equal(t, "alice", who.Subject)
 	}
 	machine := f.jwt(object{"sub": nil})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "alice"})
-	f.expect(gateway.Revoked, django, "a user in username")
+	f.expect(core.Revoked, django, "a user in username")
 	f.expect("", machine, "a client's own token")
 }
 
@@ -205,7 +205,7 @@ func TestARecordMayFindTheClientInTheAudience(t *testing.T) {
 	shop, mine := spring("shop"), spring("mine")
 	f.commit(&command.DeleteApplication{Tenant: "default", Id: f.addKey(&f.Client, "default", "mine", false), ByDeveloper: true})
 	f.commit(&command.DeleteApplication{Tenant: "default", Id: f.addKey(&f.Client, "default", "shop", true), ByDeveloper: true})
-	f.expect(gateway.Revoked, mine, "the developer's client")
+	f.expect(core.Revoked, mine, "the developer's client")
 	f.expect("", shop, "a client that she has linked")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "other"})
 	f.expect("", shop, "another client in aud")
@@ -213,7 +213,7 @@ func TestARecordMayFindTheClientInTheAudience(t *testing.T) {
 	numbered := f.opaque("numbered", object{"client_id": nil, "aud": []string{"gitea"}, "uid": 7, "iat": time.Now().Unix()})
 	f.expect("", numbered, "a list in aud")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "7"})
-	f.expect(gateway.Revoked, numbered, "the subject claim")
+	f.expect(core.Revoked, numbered, "the subject claim")
 }
 
 func TestRevocationsReachTokensThatNameTheirTargetOddly(t *testing.T) {
@@ -225,10 +225,10 @@ func TestRevocationsReachTokensThatNameTheirTargetOddly(t *testing.T) {
 		"a clock that is ahead":    {object{"azp": "early", "iat": time.Now().Unix() + 20}, object{"client_id": "early"}},
 	} {
 		token := f.jwt(c.claims)
-		require.Empty(t, f.reason(gateway.Request{Token: token}), what)
+		require.Empty(t, f.reason(core.Request{Token: token}), what)
 		c.target["key_manager"] = "world"
 		revokeAndWait(&f.Client, c.target)
-		assert.Equal(t, gateway.Revoked, f.reason(gateway.Request{Token: token}), what)
+		assert.Equal(t, core.Revoked, f.reason(core.Request{Token: token}), what)
 	}
 }
 
@@ -366,7 +366,7 @@ func TestNoKeyThatGatewaysRefuseCountsForAnExchange(t *testing.T) {
 	f.world.AddKey("k2")
 	f.world.DropKey("k1")
 	f.patch("key-managers/world", 200, `{"description":"a change has the keys fetched again"}`)
-	f.awaitReason("", gateway.Request{Token: f.world.Token("k2", nil)})
+	f.awaitReason("", core.Request{Token: f.world.Token("k2", nil)})
 	gate.Expect(400, "POST", "/oauth2/token", form)
 }
 
@@ -478,7 +478,7 @@ func TestAnIntrospectedScopeDoesNotStandInForRoles(t *testing.T) {
 		told["active"], told["scope"], told["token_type"] = true, "boss", "Bearer"
 		f.answers.Store(jwt, told)
 		f.expect("", jwt, want)
-		identity, err := f.g.Validate(t.Context(), gateway.Request{Token: jwt})
+		identity, err := f.g.Validate(t.Context(), core.Request{Token: jwt})
 		require.NoError(t, err, want)
 		assert.Equal(t, want, identity.Scope)
 	}
@@ -488,25 +488,25 @@ func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
-	for want, claims := range map[gateway.Reason]object{
-		"":                       nil,
-		gateway.Bound:            {"cnf": object{"jkt": strings.Repeat("A", 43)}},
-		gateway.LifetimeExceeded: {"exp": time.Now().Unix() + 90*86_400},
-		gateway.NotYetValid:      {"nbf": time.Now().Unix() + 600},
+	for want, claims := range map[core.Reason]object{
+		"":                    nil,
+		core.Bound:            {"cnf": object{"jkt": strings.Repeat("A", 43)}},
+		core.LifetimeExceeded: {"exp": time.Now().Unix() + 90*86_400},
+		core.NotYetValid:      {"nbf": time.Now().Unix() + 600},
 	} {
 		jwt, withZeros := f.jwt(claims), f.jwt(claims)
 		f.answers.Store(jwt, object{"active": true, "scope": "read"})
-		f.awaitReason(want, gateway.Request{Token: jwt})
+		f.awaitReason(want, core.Request{Token: jwt})
 		require.NotEqual(t, jwt, withZeros)
 		f.answers.Store(withZeros, object{"active": true, "scope": "read", "aud": []string{}, "exp": 0.5, "nbf": 0})
-		f.awaitReason(want, gateway.Request{Token: withZeros})
+		f.awaitReason(want, core.Request{Token: withZeros})
 	}
 	jwt := f.jwt(object{"azp": "till"})
 	f.answers.Store(jwt, object{"active": true, "scope": "read"})
-	identity, refusal := f.g.Validate(t.Context(), gateway.Request{Token: jwt})
+	identity, refusal := f.g.Validate(t.Context(), core.Request{Token: jwt})
 	require.NoError(t, refusal)
 	assert.Equal(t, "till", identity.ClientID)
-	f.awaitReason(gateway.Bound, gateway.Request{Token: f.opaque("a", object{"token_type": "DPoP"})})
+	f.awaitReason(core.Bound, core.Request{Token: f.opaque("a", object{"token_type": "DPoP"})})
 }
 
 func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
@@ -527,8 +527,8 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	f.expect("", padded, "before the revocation")
 	assert.Empty(t, revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})["warnings"])
 	assert.NotEmpty(t, revokeAndWait(&f.Client, object{"key_manager": "world", "token": "orld_a"})["warnings"])
-	f.expect(gateway.Revoked, padded, "with padding")
-	f.expect(gateway.Revoked, upper, "another spelling")
+	f.expect(core.Revoked, padded, "with padding")
+	f.expect(core.Revoked, upper, "another spelling")
 }
 
 func TestARevokedTokenWithoutAnIDPassesInNoOtherSpelling(t *testing.T) {
@@ -545,15 +545,15 @@ func TestARevokedTokenWithoutAnIDPassesInNoOtherSpelling(t *testing.T) {
 		answer := revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})
 		assert.Equal(t, true, answer["complete"])
 		assert.Contains(t, apitest.ToJSON(answer["warnings"]), "also ends any other token")
-		f.expect(gateway.Revoked, cached, "a spelling that the gateway has seen")
-		f.expect(gateway.Revoked, unseen, "a new spelling")
+		f.expect(core.Revoked, cached, "a spelling that the gateway has seen")
+		f.expect(core.Revoked, unseen, "a new spelling")
 		f.expect("", issue("b", "shop", "ann", at+1), "her next token")
 		f.expect("", issue("c", "shop", "bob", at), "another user's")
 		f.expect("", issue("d", "till", "ann", at), "another client's")
 	}
 	undated, other := f.opaque("e", object{"scope": "read"}), f.opaque("f", object{"scope": "read"})
 	assert.Equal(t, false, revokeAndWait(&f.Client, object{"key_manager": "world", "token": undated})["complete"])
-	f.expect(gateway.Revoked, undated, "a token without a time")
+	f.expect(core.Revoked, undated, "a token without a time")
 	f.expect("", other, "another token without a time")
 }
 
@@ -567,7 +567,7 @@ func TestARevokedJWTDoesNotPassAsItsID(t *testing.T) {
 		id := f.opaque(name, object{"scope": "read"})
 		f.expect("", id, name)
 		revokeAndWait(&f.Client, target(id))
-		f.expect(gateway.Revoked, id, name)
+		f.expect(core.Revoked, id, name)
 	}
 }
 
@@ -579,7 +579,7 @@ func TestAWholeRestoreGivesADeletedKeyManagerNoEarlierTokenBack(t *testing.T) {
 		f.Await(204, "DELETE", "/admin/v1/key-managers/world", nil)
 		f.restoreBackup(backup, query)
 		f.Await(200, "PATCH", "/admin/v1/key-managers/world", `{"enabled":true}`)
-		f.awaitReason(gateway.Revoked, gateway.Request{Token: token})
+		f.awaitReason(core.Revoked, core.Request{Token: token})
 	}
 }
 
@@ -590,7 +590,7 @@ func TestARestoreKeepsANewerKeyManagerThatIsDisabled(t *testing.T) {
 	f.addWorldAs("other", "https://other.example", false)
 	f.patch("key-managers/other", 200, `{"enabled":false}`)
 	f.restoreBackup(backup, "")
-	f.expect(gateway.KeyManagerDisabled, token, "restored")
+	f.expect(core.KeyManagerDisabled, token, "restored")
 }
 
 func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
@@ -603,7 +603,7 @@ func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
 	testwait.Until(t, "the token's time has come", func() bool { return time.Now().Unix() > issuedAt })
 	token := f.jwt(object{"azp": "shop", "iat": issuedAt})
 	f.restoreBackup(backup, "?exact=true")
-	f.expect(gateway.Revoked, token, "from during the suspension")
+	f.expect(core.Revoked, token, "from during the suspension")
 	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "a later one")
 }
 
@@ -795,7 +795,7 @@ func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
 		}
 	}
 
-	expectAll := func(want gateway.Reason, tokens map[string]string, what string) {
+	expectAll := func(want core.Reason, tokens map[string]string, what string) {
 		t.Helper()
 		for form, token := range tokens {
 			f.expect(want, token, what+", "+form)
@@ -808,8 +808,8 @@ func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob", "issued_before": now - 60})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "shop", "issued_before": now - 60})
 
-	expectAll(gateway.Revoked, known, "in the gateway's cache")
-	expectAll(gateway.Revoked, tokensOf("bob", float64(now)-59.5), "a login in the revocation's second")
+	expectAll(core.Revoked, known, "in the gateway's cache")
+	expectAll(core.Revoked, tokensOf("bob", float64(now)-59.5), "a login in the revocation's second")
 	expectAll("", tokensOf("bob", now-59), "a later login")
 	expectAll("", tokensOf("bob", nil), "no time of login")
 	expectAll("", tokensOf("carol", now-90), "another user of the revoked client")
@@ -828,7 +828,7 @@ func TestTokensThatLiveTooLongAreRefused(t *testing.T) {
 		"without exp": f.opaque("a", object{"sub": "ann", "iat": now - 7200}),
 	}
 	for what, token := range all {
-		f.expect(gateway.LifetimeExceeded, token, what)
+		f.expect(core.LifetimeExceeded, token, what)
 	}
 	client := f.create("clients", object{"client_id": "gate", "grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "scope": "read"})
 	gate, form := f.AsClient("gate", text(client, "client_secret")), agentExchangeForm(long, "subject_token_type", agentJWT)
@@ -849,13 +849,13 @@ func TestAKeyManagersReportCountsInASuspendedTenantAndByItsOwnClock(t *testing.T
 	acme.Await(201, "POST", "/admin/v1/key-managers", own.KeyManager(object{"kind": "reference", "value": "own_"}))
 	server := f.As("Bearer " + acme.Await(201, "POST", "/admin/v1/key-managers/own/notify-credential", nil).Field("credential"))
 	ahead := time.Now().Add(20 * time.Second)
-	call := gateway.Request{Tenant: "acme", Token: own.Token("k1", object{"azp": "shop", "iat": ahead.Unix()})}
+	call := core.Request{Tenant: "acme", Token: own.Token("k1", object{"azp": "shop", "iat": ahead.Unix()})}
 	f.awaitReason("", call)
 	f.patch("tenants/acme", 200, `{"enabled":false}`)
 	server.Await(200, "POST", "/internal/data/v1/notify",
 		object{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": ahead.UnixMilli()})
 	f.patch("tenants/acme", 200, `{"enabled":true}`)
-	f.awaitReason(gateway.Revoked, call)
+	f.awaitReason(core.Revoked, call)
 }
 
 // WSO2's own JWT validator compares the entityId of a revocation event with the claim entity_id.
@@ -871,7 +871,7 @@ func TestARevocationFindsASubjectByItsOtherNames(t *testing.T) {
 		jwt := f.jwt(claims)
 		f.expect("", jwt, "before the revocation")
 		revokeAndWait(&f.Client, object{"key_manager": "world", "subject": name})
-		f.expect(gateway.Revoked, jwt, name)
+		f.expect(core.Revoked, jwt, name)
 	}
 }
 
@@ -890,7 +890,7 @@ func TestASuspendedTenantsApplicationsStopWhereTheyAreShared(t *testing.T) {
 	status, _ := f.tokenForKey(key)
 	assert.Equal(t, 401, status)
 	assert.True(t, f.isRevoked(own))
-	f.expect(gateway.Revoked, foreign, "suspended")
+	f.expect(core.Revoked, foreign, "suspended")
 	f.expect("", f.jwt(object{"azp": "till"}), "another client")
 
 	f.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
@@ -911,7 +911,7 @@ func TestANewTenantGetsNeitherRecordsNorTokensOfADeletedOneOfItsName(t *testing.
 	old := acme.As("Bearer " + ownToken(ci, "keyraft:admin"))
 	old.Expect(200, "GET", "/admin/v1/clients", nil)
 	isKnown := func() bool {
-		return f.reason(gateway.Request{Tenant: "acme", API: "payroll", Token: ci.askOwnToken()}) != gateway.UnknownAPI
+		return f.reason(core.Request{Tenant: "acme", API: "payroll", Token: ci.askOwnToken()}) != core.UnknownAPI
 	}
 	testwait.Until(t, "the gateway knows the API", isKnown)
 	f.Await(200, "DELETE", "/admin/v1/tenants/acme?force=true&wait=gateways", nil)

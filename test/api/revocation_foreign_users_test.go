@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -32,7 +32,7 @@ func TestAPersonIsRevokedByAnyOfHerNamesInAnyCase(t *testing.T) {
 		token := f.jwt(object{"sub": "id-of-" + hers, "preferred_username": hers})
 		f.expect("", token, "before the revocation")
 		answer, ending := revokeAtWorld(&f.Client, typed)
-		f.expect(gateway.Revoked, token, typed)
+		f.expect(core.Revoked, token, typed)
 		assert.Equal(t, []any{"sub", "preferred_username"}, ending["claims"])
 		assert.Equal(t, object{"status": "unconfirmed", "sessions_ended": false}, ending["user"])
 		assert.Equal(t, []any{
@@ -55,7 +55,7 @@ func addOkta(t *testing.T, isGlobal bool) (*foreignFixture, *testokta.Organisati
 		"connection": object{"apiKey": testokta.APIKey},
 	})
 	f.awaitEvents() // the token would pass at the earlier key manager too
-	f.awaitReason("", gateway.Request{Token: f.jwt(object{"sub": "first"})})
+	f.awaitReason("", core.Request{Token: f.jwt(object{"sub": "first"})})
 	return f, okta
 }
 
@@ -70,21 +70,21 @@ func TestAPersonIsLookedUpAndSignedOutAtHerServer(t *testing.T) {
 	assert.True(t, erin.IsSignedIn(), "after a preview, and a revocation of older tokens")
 
 	answer, ending := revokeAtWorld(&f.Client, "erin")
-	f.expect(gateway.Revoked, token, "a token without the typed name")
+	f.expect(core.Revoked, token, "a token without the typed name")
 	assert.False(t, erin.IsSignedIn())
 	assert.Equal(t, object{"status": "confirmed", "subjects": []any{erin.ID}, "sessions_ended": true}, ending["user"])
 	assert.Nil(t, answer["warnings"])
 
 	token = f.jwt(object{"sub": "gone@corp.example"})
 	answer, _ = revokeAtWorld(&f.Client, "gone@corp.example")
-	f.expect(gateway.Revoked, token, "a user whom the server has deleted")
+	f.expect(core.Revoked, token, "a user whom the server has deleted")
 	assert.Equal(t, []any{`world knows no user "gone@corp.example"; check the spelling, unless she has been deleted there`}, answer["warnings"])
 
 	f.patch("key-managers/world", 200, `{"connection":{"apiKey":"expired"}}`)
 	finn := okta.AddUser("finn@corp.example")
 	token = f.jwt(object{"sub": "finn@corp.example", "uid": finn.ID})
 	answer, ending = revokeAtWorld(&f.Client, "finn@corp.example")
-	f.expect(gateway.Revoked, token, "while the server refuses Keyraft")
+	f.expect(core.Revoked, token, "while the server refuses Keyraft")
 	assert.Equal(t, "unconfirmed", ending["user"].(object)["status"])
 	assert.Contains(t, apitest.ToJSON(answer["warnings"]), "she could not be looked up")
 }
@@ -139,7 +139,7 @@ func TestEndingAnAccountReachesTheKeyManagerAtWhichSheSignsIn(t *testing.T) {
 		f.expect("", token, "before she is "+name)
 
 		end(name)
-		f.expect(gateway.Revoked, token, name)
+		f.expect(core.Revoked, token, name)
 		f.expectIn("acme", "", token, name)
 	}
 
@@ -180,7 +180,7 @@ func TestALeaverIsSignedOutAtHerKeyManager(t *testing.T) {
 
 		c.end(id)
 		testwait.Until(t, "she is signed out when "+name, func() bool { return !there.IsSignedIn() })
-		f.awaitReason(gateway.Revoked, gateway.Request{Token: token})
+		f.awaitReason(core.Revoked, core.Request{Token: token})
 	}
 
 	assert.True(t, colleague.IsSignedIn())
@@ -204,7 +204,7 @@ func TestASCIMSourcesLeaverLosesHerTokensAtTheKeyManager(t *testing.T) {
 			token := f.jwt(object{"sub": "s" + name, "username": strings.ToLower(name)})
 			f.expect("", token, "before "+name+" leaves")
 			end("/Users/" + id)
-			f.expect(gateway.Revoked, token, name+" by "+key)
+			f.expect(core.Revoked, token, name+" by "+key)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -406,20 +406,20 @@ func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *
 	backup := f.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	earlier := f.jwt(object{"client_id": "shop"})
 	f.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":false}`)
-	f.expect(gateway.Revoked, earlier, "at once")
+	f.expect(core.Revoked, earlier, "at once")
 	later := f.jwt(object{"client_id": "shop", "iat": time.Now().Unix() + 20})
-	f.expect(gateway.Revoked, later, "while it is suspended")
-	f.expect(gateway.Revoked, f.jwt(object{"azp": "other", "client_id": "shop", "iat": time.Now().Unix() + 20}), "by its second name")
-	f.expect(gateway.Revoked, f.jwt(object{"azp": "shop", "client_id": "other", "iat": time.Now().Unix() + 20}), "by its other name")
-	f.expectIn("acme", gateway.Revoked, earlier, "in another tenant")
+	f.expect(core.Revoked, later, "while it is suspended")
+	f.expect(core.Revoked, f.jwt(object{"azp": "other", "client_id": "shop", "iat": time.Now().Unix() + 20}), "by its second name")
+	f.expect(core.Revoked, f.jwt(object{"azp": "shop", "client_id": "other", "iat": time.Now().Unix() + 20}), "by its other name")
+	f.expectIn("acme", core.Revoked, earlier, "in another tenant")
 	f.restoreBackup(backup, "")
 	f.close()
 	f.startGateway()
-	f.awaitReason(gateway.Revoked, gateway.Request{Token: later})
+	f.awaitReason(core.Revoked, core.Request{Token: later})
 	assert.Equal(t, true, f.Expect(200, "GET", app, nil).JSON["suspended"], "after a restore")
 	f.Expect(200, "PATCH", app, `{"groups":["team"]}`)
 	f.expect("", f.jwt(object{"client_id": "shop", "iat": time.Now().Unix() + 20}), "after a group has taken it over")
-	f.expect(gateway.Revoked, earlier, "what has ended stays so")
+	f.expect(core.Revoked, earlier, "what has ended stays so")
 }
 
 func TestALeaverDoesNotSuspendAClientThatSheHasOnlyLinked(t *testing.T) {

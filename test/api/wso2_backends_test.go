@@ -26,7 +26,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -81,7 +81,7 @@ func TestWSO2sBackendsLearnTheNamesOfUserAndApplication(t *testing.T) {
 	b.subscribe("orders", object{"application": shop.application})
 	jwks, err := b.g.WSO2BackendKeys()
 	require.NoError(t, err)
-	claimsFor := func(r gateway.Request) object {
+	claimsFor := func(r core.Request) object {
 		r.API = "orders"
 		r.Method = "GET"
 		r.URL = "/orders/v1/5"
@@ -93,10 +93,10 @@ func TestWSO2sBackendsLearnTheNamesOfUserAndApplication(t *testing.T) {
 		"applicationAttributes": object{"region": "north"}, "subscriber": "olga",
 		"usertype": "APPLICATION", "enduser": "olga@carbon.super", "enduserTenantId": "-1234",
 	}
-	assert.Equal(t, want, wso2ClaimsOf(claimsFor(gateway.Request{Token: shop.own})), "a client's token")
-	assert.Equal(t, want, wso2ClaimsOf(claimsFor(gateway.Request{APIKey: shop.apiKey})), "an API key")
+	assert.Equal(t, want, wso2ClaimsOf(claimsFor(core.Request{Token: shop.own})), "a client's token")
+	assert.Equal(t, want, wso2ClaimsOf(claimsFor(core.Request{APIKey: shop.apiKey})), "an API key")
 	want["usertype"], want["enduser"] = "APPLICATION_USER", "ann@carbon.super"
-	ann := gateway.Request{Token: shop.ofAnn}
+	ann := core.Request{Token: shop.ofAnn}
 	assert.Equal(t, want, wso2ClaimsOf(claimsFor(ann)), "a user's token")
 
 	assert.NotContains(t, claimsFor(ann), "aud")
@@ -126,25 +126,25 @@ func TestAGatewayKeepsNamesWhileNoNodeAnswers(t *testing.T) {
 	var isDown atomic.Bool
 	var minutes atomic.Int64
 	b.close()
-	g, err := gateway.New(gateway.Config{
+	g, err := core.New(core.Config{
 		Nodes: []string{b.node.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil },
 		WrapTransport: func(next http.RoundTripper) http.RoundTripper { return withoutNames{next, &isDown} },
-		Clock:         gateway.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(minutes.Load()) * time.Minute) }},
+		Clock:         core.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(minutes.Load()) * time.Minute) }},
 	})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- g.Run(ctx) }()
 	b.close = func() { cancel(); <-done }
-	identify := func(token string) (who *gateway.Identity) {
+	identify := func(token string) (who *core.Identity) {
 		testwait.Until(t, "the first sync", func() bool {
-			who, err = g.Validate(ctx, gateway.Request{Token: token, API: "orders"})
+			who, err = g.Validate(ctx, core.Request{Token: token, API: "orders"})
 			return err == nil
 		})
 		return who
 	}
 	own, ann := identify(shop.own), identify(shop.ofAnn)
-	request := gateway.Request{API: "orders"}
+	request := core.Request{API: "orders"}
 	nameOfApplication := func() any {
 		header := http.Header{}
 		require.NoError(t, g.SetBackendHeaders(ctx, header, request, own))
@@ -156,7 +156,7 @@ func TestAGatewayKeepsNamesWhileNoNodeAnswers(t *testing.T) {
 	isDown.Store(true)
 	minutes.Store(2)
 	assert.Equal(t, "Shop", nameOfApplication())
-	var refusal *gateway.Refusal
+	var refusal *core.Refusal
 	require.ErrorAs(t, g.SetBackendHeaders(ctx, http.Header{}, request, ann), &refusal)
 	assert.Equal(t, 503, refusal.Status)
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // loadAsWSO2 decodes a list that WSO2's gateways load. They name no tenant when they ask for revocations.
@@ -64,7 +64,7 @@ func TestWSO2GatewaysLearnThatOwnTokensHaveEnded(t *testing.T) {
 			token := f.RequestToken("", "orders", text(client, "client_secret"), "").Field("access_token")
 			require.False(t, f.isRevokedAtWSO2("", token))
 			revokeAndWait(&f.Client, target(application))
-			f.expect(gateway.Revoked, token, name)
+			f.expect(core.Revoked, token, name)
 			assert.True(t, f.isRevokedAtWSO2("", token))
 		})
 	}
@@ -117,7 +117,7 @@ func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 			require.False(t, f.isRevokedAtWSO2("", token))
 
 			c.end(f, application)
-			f.expect(gateway.Revoked, token, name)
+			f.expect(core.Revoked, token, name)
 			assert.True(t, f.isRevokedAtWSO2("", token))
 			assert.Equal(t, c.endsLater, f.isRevokedAtWSO2("", issue(30)), "a later token")
 		})
@@ -133,7 +133,7 @@ func TestWSO2GatewaysLearnOfRevocationsInOtherTenants(t *testing.T) {
 	}
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "everywhere"})
 	revokeAndWait(acme, object{"key_manager": "world", "client_id": "here"})
-	f.expectIn("acme", gateway.Revoked, issue("everywhere"), "at a global key manager")
+	f.expectIn("acme", core.Revoked, issue("everywhere"), "at a global key manager")
 	assert.True(t, f.isRevokedAtWSO2("acme", issue("everywhere")), "at a global key manager")
 	assert.True(t, f.isRevokedAtWSO2("", issue("here")), "if the request names no tenant")
 	assert.False(t, f.isRevokedAtWSO2("carbon.super", issue("here")), "if it names another")

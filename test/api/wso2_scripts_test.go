@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // pizzaProject follows the api.yaml of PizzaShackAPI-1.0.0 in the test data of wso2/product-apim-tooling.
@@ -81,7 +81,7 @@ func (f *scriptFixture) getOwnToken(key Response, more string) string {
 }
 
 // expectOrder waits until the gateway gives this reason for an order, which needs a subscription and a scope.
-func (f *scriptFixture) expectOrder(want gateway.Reason, r gateway.Request) {
+func (f *scriptFixture) expectOrder(want core.Reason, r core.Request) {
 	f.t.Helper()
 	r.API = f.pizza
 	r.Method = "POST"
@@ -139,11 +139,11 @@ func TestApictlGetsATokenForAnAPI(t *testing.T) {
 		if isFirstRun {
 			stored = portal.Expect(200, "POST", at+"/generate-keys",
 				`{"keyType":"PRODUCTION","grantTypesToBeSupported":["refresh_token","password","client_credentials"],"validityTime":3600}`)
-			f.expectOrder("", gateway.Request{Token: text(stored.JSON["token"].(object), "accessToken")})
+			f.expectOrder("", core.Request{Token: text(stored.JSON["token"].(object), "accessToken")})
 		} else {
 			require.Equal(t, []string{stored.Field("consumerKey")}, listed(portal.Expect(200, "GET", at+"/keys", nil), "consumerKey"))
 		}
-		f.expectOrder("", gateway.Request{Token: f.getOwnToken(stored, "&scope="+text(given[0].(object), "key"))})
+		f.expectOrder("", core.Request{Token: f.getOwnToken(stored, "&scope="+text(given[0].(object), "key"))})
 	}
 }
 
@@ -174,7 +174,7 @@ func TestWSO2sPerformanceScriptGetsItsKeys(t *testing.T) {
 	})
 	expectNotServed(t, viewer.Send("POST", "/apis", `{"name":"echoAPI","context":"/echo","version":"1.0.0"}`))
 	subscribing.Expect(201, "POST", "/v2/subscriptions", object{"apiId": f.pizza, "applicationId": id, "throttlingPolicy": "Unlimited"})
-	token := gateway.Request{Token: f.getOwnToken(key, "")}
+	token := core.Request{Token: f.getOwnToken(key, "")}
 	f.expectOrder("", token)
 
 	// The second run finds all of that, and ends the subscription.
@@ -183,7 +183,7 @@ func TestWSO2sPerformanceScriptGetsItsKeys(t *testing.T) {
 	require.Equal(t, []string{f.pizza}, listed(viewer.Expect(200, "GET", "/apis?query=name:PizzaShackAPI$", nil), "id"))
 	found := listed(subscriber.Expect(200, "GET", "/v2/subscriptions?apiId="+f.pizza, nil), "subscriptionId")
 	subscriber.Expect(200, "DELETE", "/v2/subscriptions/"+found[0], nil)
-	f.expectOrder(gateway.NotSubscribed, token)
+	f.expectOrder(core.NotSubscribed, token)
 	expectNotServed(t, viewer.Send("DELETE", "/apis/"+f.pizza, nil))
 	assert.Contains(t, []int{401, 403}, admin.Send("GET", "/admin/v1/clients", nil).Status, "apim:admin is not keyraft:admin")
 }
@@ -214,7 +214,7 @@ func TestAShellScriptSubscribesItsApplication(t *testing.T) {
 			"keyManager":"Resident Key Manager","grantTypesToBeSupported":["client_credentials","password","refresh_token"],
 			"callbackUrl":"https://localhost/cb","scopes":[]}`)
 		if isFirstRun {
-			f.expectOrder("", gateway.Request{Token: f.getOwnToken(key, "")})
+			f.expectOrder("", core.Request{Token: f.getOwnToken(key, "")})
 			continue
 		}
 		key = portal.Expect(200, "GET", "/applications/"+ids[0]+"/keys/PRODUCTION", nil)
@@ -265,12 +265,12 @@ func TestTerraformCreatesChangesAndDestroys(t *testing.T) {
 	store.Expect(200, "PUT", subscriptionAt, wanted)
 	wanted["throttlingPolicy"] = "Gold"
 	store.Expect(403, "PUT", subscriptionAt, wanted)
-	order := gateway.Request{Token: f.getOwnToken(key, "")}
+	order := core.Request{Token: f.getOwnToken(key, "")}
 	f.expectOrder("", order)
 
 	store.Expect(200, "DELETE", subscriptionAt, nil)
 	store.Expect(200, "POST", keyAt+"/clean-up", nil)
-	f.expectOrder(gateway.Revoked, order)
+	f.expectOrder(core.Revoked, order)
 	store.Expect(200, "DELETE", at, nil)
 	store.Expect(201, "POST", "/applications", app)
 }
@@ -360,12 +360,12 @@ func TestAScriptCreatesAndRevokesAPIKeys(t *testing.T) {
 	} {
 		key := olga.Expect(200, "POST", at+"/generate", body)
 		assert.Equal(t, lifetime, key.JSON["validityTime"], body)
-		f.expectOrder("", gateway.Request{APIKey: key.Field("apikey")})
+		f.expectOrder("", core.Request{APIKey: key.Field("apikey")})
 		olga.Expect(200, "POST", at+"/revoke", object{"apikey": key.Field("apikey")})
-		f.expectOrder(gateway.Revoked, gateway.Request{APIKey: key.Field("apikey")})
+		f.expectOrder(core.Revoked, core.Request{APIKey: key.Field("apikey")})
 	}
 	bound := olga.Expect(200, "POST", at+"/generate", `{"additionalProperties":{"permittedIP":"192.0.2.1, 198.51.100.0/24"}}`)
-	f.expectOrder(gateway.WrongNetwork, gateway.Request{APIKey: bound.Field("apikey")})
+	f.expectOrder(core.WrongNetwork, core.Request{APIKey: bound.Field("apikey")})
 	olga.Expect(400, "POST", at+"/generate", `{"additionalProperties":{"permittedReferer":"shop.example/*"}}`)
 	olga.Expect(400, "POST", wso2Applications+"/"+id+"/api-keys/OTHER/generate", nil)
 }

@@ -10,7 +10,7 @@ import (
 
 // layers lists the top-level folders from the highest to the lowest.
 var layers = []string{
-	"test", "loadtest", "tools", "packaging", "examples", "cmd", "gateway", "server", "httpapi", "apis", "keymanagers", "grants",
+	"test", "loadtest", "tools", "packaging", "examples", "cmd", "gatewayserver", "server", "httpapi", "apis", "keymanagers", "grants",
 	"identity", "clients", "tokens", "tenants", "cluster", "fsm", "storage", "sdk", "internal", "web", "docs",
 }
 

@@ -42,7 +42,7 @@ func TestSDKPromisesOnlyTheListedNames(t *testing.T) {
 
 func TestSDKNamesEveryReason(t *testing.T) {
 	ofProxy := []string{"ModelNotAllowed", "Uncountable"} // only the gateway program gives them
-	packages := importPackages(t, module+"internal/gateway", module+"sdk/gateway")
+	packages := importPackages(t, module+"internal/gateway/core", module+"sdk/gateway")
 	core, sdk := packages[0].Scope(), packages[1].Scope()
 
 	for _, name := range core.Names() {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 )
@@ -168,7 +168,7 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 }
 
 func (w *world) askGateway(c *credential, api, path string) error {
-	request := gateway.Request{Token: c.text, Tenant: w.sites[c.tenant].id, API: api, Method: "GET", URL: path}
+	request := core.Request{Token: c.text, Tenant: w.sites[c.tenant].id, API: api, Method: "GET", URL: path}
 	_, err := w.edge.Validate(w.stage.t.Context(), request)
 	return err
 }

@@ -14,7 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -37,7 +37,7 @@ type world struct {
 	sites map[*tenant]*site
 	undo  []func()
 
-	edge           *gateway.Gateway
+	edge           *core.Gateway
 	edgeCredential string
 	stopGateway    func()
 
@@ -183,10 +183,10 @@ func (w *world) startGateway() {
 		w.stopGateway()
 	}
 	credential := w.edgeCredential
-	edge, err := gateway.New(gateway.Config{
+	edge, err := core.New(core.Config{
 		Nodes: []string{w.stage.operator.BaseURL}, Credential: func(context.Context) (string, error) { return credential, nil },
 		Tenant: a, Audience: []string{"*"}, CacheBytes: 1 << 20, Dial: w.stage.dial,
-		Clock: gateway.Clock{Now: w.stage.clock, Boot: func() time.Duration { return time.Duration(time.Now().UnixNano()) }},
+		Clock: core.Clock{Now: w.stage.clock, Boot: func() time.Duration { return time.Duration(time.Now().UnixNano()) }},
 	})
 	if err != nil {
 		w.fail("the gateway does not start", "%v", err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/apis/counts"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // countingEvery says which histories count calls. Such a history lasts some 20 seconds longer, to include the leader's log of counts.
@@ -20,7 +20,7 @@ type counting struct {
 	api       string
 	token     *token
 	began     time.Time
-	processes []*gateway.Gateway // that ran at its start
+	processes []*core.Gateway // that ran at its start
 	admitted  atomic.Int64
 }
 
@@ -53,7 +53,7 @@ func (h *history) keepCalling(c *counting, e *edge, done <-chan struct{}) {
 		case <-time.After(h.dice.between(0, pace)):
 		}
 		if g := e.gateway.Load(); g != nil {
-			if _, err := g.Validate(context.Background(), gateway.Request{Token: c.token.text, API: c.api}); err == nil {
+			if _, err := g.Validate(context.Background(), core.Request{Token: c.token.text, API: c.api}); err == nil {
 				c.admitted.Add(1)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // maxStaleness is the gateways' setting, and the smallest that they allow.
@@ -21,10 +21,10 @@ type edge struct {
 	world    *world
 	name     string
 	host     string
-	failMode gateway.FailMode
+	failMode core.FailMode
 	hasCache bool
 
-	gateway atomic.Pointer[gateway.Gateway] // nil while it is stopped
+	gateway atomic.Pointer[core.Gateway] // nil while it is stopped
 
 	mu         sync.Mutex // guards the fields below
 	id         string     // of its registration
@@ -89,11 +89,11 @@ func (e *edge) start() {
 	path := "/gateways/" + e.id + "/instances/" + instance
 	credential := e.credential
 	folder := e.folder
-	cfg := gateway.Config{
+	cfg := core.Config{
 		Instance: instance, FailMode: e.failMode, MaxStaleness: maxStaleness, Audience: []string{"*"}, CacheBytes: 1 << 20,
 		Credential: func(context.Context) (string, error) { return credential, nil },
 		Logger:     slog.New(slog.NewTextHandler(&logWriter{world: w, name: e.name, muted: new(atomic.Bool)}, nil)),
-		Clock:      gateway.Clock{Boot: func() time.Duration { return time.Since(booted) }},
+		Clock:      core.Clock{Boot: func() time.Duration { return time.Since(booted) }},
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
@@ -112,7 +112,7 @@ func (e *edge) start() {
 		cfg.Nodes = append(cfg.Nodes, "http://"+n.apiAddr())
 	}
 
-	g, err := gateway.New(cfg)
+	g, err := core.New(cfg)
 	w.must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

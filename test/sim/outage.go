@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // This file holds the faults and checks for outage mode (I10). Each history uses a new tenant. The usual requests
@@ -105,7 +105,7 @@ func (o *outage) introspection(token string) request {
 }
 
 func (o *outage) accepts(token string) bool {
-	_, err := o.edge.gateway.Load().Validate(context.Background(), gateway.Request{Token: token})
+	_, err := o.edge.gateway.Load().Validate(context.Background(), core.Request{Token: token})
 	return err == nil
 }
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
 // requestTimeout is how long a client waits for a response.
@@ -342,7 +342,7 @@ func (h *history) validate(e *edge, t *token) {
 
 	asked := time.Now()
 	head := g.Status().Head
-	_, err := g.Validate(context.Background(), gateway.Request{Token: t.text})
+	_, err := g.Validate(context.Background(), core.Request{Token: t.text})
 	h.change(func() { h.result.Operations++ })
 	h.logf("client: validate %s at %s with head %d: %v", t.name, e.name, head, err)
 
@@ -354,7 +354,7 @@ func (h *history) validate(e *edge, t *token) {
 		h.countEffect("token refused after a complete receipt")
 	}
 	if err != nil {
-		if reason := gateway.ReasonOf(err); (reason == gateway.Revoked || reason == gateway.Inactive) && h.model.mustBeActive(t) {
+		if reason := core.ReasonOf(err); (reason == core.Revoked || reason == core.Inactive) && h.model.mustBeActive(t) {
 			h.fail("I1", "%s refuses %s as %s, although nothing has revoked it", e.name, t.name, reason)
 		}
 		return
@@ -365,7 +365,7 @@ func (h *history) validate(e *edge, t *token) {
 		h.fail("I2", "%s accepts %s at head %d, although revocation %d covers it", e.name, t.name, head, rev.seq)
 	}
 	rev := h.model.findRevocation(t, func(rev *revocation) bool { return asked.Sub(rev.answered) > maxStaleness })
-	if rev != nil && e.failMode == gateway.FailClosed {
+	if rev != nil && e.failMode == core.FailClosed {
 		h.fail("I7", "%s accepts %s, although its revocation was acknowledged %s earlier", e.name, t.name, asked.Sub(rev.answered))
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/sim/seed"
 )
@@ -127,7 +127,7 @@ func (w *world) createCluster(d *dice) {
 	}
 
 	h := &history{world: w, dice: d}
-	modes := []gateway.FailMode{gateway.FailClosed, pick(d, []gateway.FailMode{gateway.FailOpen, gateway.FailOpen, gateway.FailClosed})}
+	modes := []core.FailMode{core.FailClosed, pick(d, []core.FailMode{core.FailOpen, core.FailOpen, core.FailClosed})}
 	for i, mode := range modes {
 		e := &edge{world: w, name: fmt.Sprintf("g%d", i+1), host: fmt.Sprintf("10.0.1.%d", i+1), failMode: mode, hasCache: d.chance(65)}
 		h.registerGateway(e)

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/net/gossip"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
@@ -31,16 +31,16 @@ type Config struct {
 	Join          []string // host:port of members; if empty, obtained from the nodes
 }
 
-// New returns the value for [gateway.Config.Gossip], or an error if the key has the wrong length. The port is opened
+// New returns the value for [core.Config.Gossip], or an error if the key has the wrong length. The port is opened
 // when the gateway runs. If that fails, the gateway logs a warning, keeps polling and tries again.
-func New(cfg Config) (*gateway.Gossip, error) {
+func New(cfg Config) (*core.Gossip, error) {
 	if len(cfg.Key) != 32 {
 		return nil, fmt.Errorf("gateway: the gossip key has %d bytes; it must have 32", len(cfg.Key))
 	}
-	return gateway.NewGossip(cfg.run), nil
+	return core.NewGossip(cfg.run), nil
 }
 
-func (c Config) run(ctx context.Context, host gateway.GossipHost) {
+func (c Config) run(ctx context.Context, host core.GossipHost) {
 	if len(c.Join) > 0 {
 		host.Seeds = func() []string { return c.Join }
 	}
@@ -61,7 +61,7 @@ func (c Config) run(ctx context.Context, host gateway.GossipHost) {
 	}
 }
 
-func (c Config) startPool(host gateway.GossipHost) (*gossip.Pool, error) {
+func (c Config) startPool(host core.GossipHost) (*gossip.Pool, error) {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
 	instance := binary.BigEndian.Uint64(b[:])
@@ -82,7 +82,7 @@ func (c Config) startPool(host gateway.GossipHost) (*gossip.Pool, error) {
 }
 
 // exchangeNews joins new seeds, tells the gateway of the pool's nodes and announces its head, until ctx ends.
-func exchangeNews(ctx context.Context, pool *gossip.Pool, host gateway.GossipHost) {
+func exchangeNews(ctx context.Context, pool *gossip.Pool, host core.GossipHost) {
 	ticker := time.NewTicker(readInterval)
 	defer ticker.Stop()
 	_, lastHead := host.Position()

@@ -26,7 +26,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/format0"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -348,7 +348,7 @@ func (r recording) checkCalls(n *apitest.Node, admin *apitest.Client) {
 	for lines := json.NewDecoder(bytes.NewReader(r.read("calls.json"))); lines.More(); {
 		var c call
 		require.NoError(t, lines.Decode(&c))
-		request := gateway.Request{API: c.API, Method: c.Method, URL: c.Path, APIKey: c.Secret}
+		request := core.Request{API: c.API, Method: c.Method, URL: c.Path, APIKey: c.Secret}
 		if c.Form != "" {
 			if _, isKnown := tokens[c.Caller+c.Form]; !isKnown {
 				answer := admin.AsClient(c.Caller, c.Secret).Send("POST", "/oauth2/token", "grant_type=client_credentials&"+c.Form)
@@ -369,12 +369,12 @@ func (r recording) checkCalls(n *apitest.Node, admin *apitest.Client) {
 	}
 }
 
-func (r recording) startGateway(n *apitest.Node, admin *apitest.Client) *gateway.Gateway {
+func (r recording) startGateway(n *apitest.Node, admin *apitest.Client) *core.Gateway {
 	t := r.t
 	credential := admin.Await(201, "POST", "/admin/v1/gateways", `{"name":"new"}`).Field("credential")
-	g, err := gateway.New(gateway.Config{
+	g, err := core.New(core.Config{
 		Nodes: []string{n.URL}, Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Hour,
-		Clock: gateway.Clock{Now: r.now},
+		Clock: core.Clock{Now: r.now},
 	})
 	require.NoError(t, err)
 

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
-	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
+	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -74,7 +74,7 @@ func (s *site) startGatewayInProcess(credential string) string {
 	t := s.t
 	g, err := core.New(core.Config{Nodes: []string{s.base}, CredentialFile: writeSecret(t, credential), Clock: core.Clock{Now: s.now}})
 	require.NoError(t, err)
-	server, err := gateway.New(gateway.Config{
+	server, err := gatewayserver.New(gatewayserver.Config{
 		Check: g.Check, Status: g.Status, APIKeyHeaders: g.APIKeyHeaders, TokenSource: g.TokenSource, FindAPI: g.FindAPI, RequireAPI: true,
 	})
 	require.NoError(t, err)

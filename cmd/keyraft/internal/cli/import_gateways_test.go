@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -60,7 +60,7 @@ func startSite(t *testing.T) *site {
 	ctx, cancel := context.WithCancel(context.Background())
 	out, in := io.Pipe()
 	done := make(chan error, 1)
-	go func() { done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: io.Discard}) }()
+	go func() { done <- gatewayserver.Run(ctx, cfg, process.Process{Stdout: in, Stderr: io.Discard}) }()
 	t.Cleanup(func() {
 		cancel()
 		assert.NoError(t, <-done)

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/fsm"
-	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/gatewayserver"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
@@ -33,7 +33,7 @@ func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config)
 		return server.RunNode(ctx, node)
 	}
 	runGateway := func(ctx context.Context, cfg config.Gateway, _ config.Settings, io console) error {
-		return gateway.Run(ctx, cfg, newProcess(io, onStart))
+		return gatewayserver.Run(ctx, cfg, newProcess(io, onStart))
 	}
 	return deps{
 		RunServer: runServer, RunGateway: runGateway,
