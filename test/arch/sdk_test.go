@@ -41,7 +41,8 @@ func trimToPublic(node ast.Node) bool {
 	case *ast.FuncDecl:
 		return n.Name.IsExported()
 	case *ast.TypeSpec:
-		return n.Name.IsExported() && !n.Assign.IsValid() // an alias gives the type a public name
+		_, isRenamed := n.Type.(*ast.SelectorExpr) // this gives the type a public name
+		return n.Name.IsExported() && !isRenamed
 	case *ast.StructType:
 		n.Fields.List = slices.DeleteFunc(n.Fields.List, func(field *ast.Field) bool {
 			return len(field.Names) > 0 && !slices.ContainsFunc(field.Names, (*ast.Ident).IsExported)
