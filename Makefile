@@ -28,7 +28,7 @@ cluster: build ## run a timed demo with three local nodes and a gateway
 	@$(GO) build -o bin/demo ./tools/demo
 	@bin/demo -bin bin/keyraft
 
-# Extra flags, such as CHAOS="-for 3h -seed 7 -record docs/internals/reliability/chaos.jsonl". bin/chaos -help lists them.
+# Extra flags, such as CHAOS="-for 3h -seed 7 -record build/chaos.jsonl". bin/chaos -help lists them.
 CHAOS ?=
 
 .PHONY: chaos bin/chaos
@@ -42,8 +42,8 @@ chaos: bin/chaos ## run real clusters under random faults for 5 minutes and chec
 # Extra flags, such as SOAK="-for 5m -plot="; SOAK=-help lists them.
 SOAK ?=
 .PHONY: soak
-soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot its memory for the manual (Linux)
-	$(GO) run ./test/soak -plot docs/internals/reliability/soak.svg $(SOAK)
+soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot its memory in build/soak.svg (Linux)
+	$(GO) run ./test/soak -plot build/soak.svg $(SOAK)
 
 .PHONY: golden
 golden: ## add the golden files, the lines of the schema and the public names that are new; it changes none that exists
@@ -127,7 +127,7 @@ fuzz: PACKAGES = ./...
 fuzz: ## run every fuzz function for FUZZ seconds, and list those that fail; PACKAGES=./fsm chooses some
 	@GO='$(GO)' tools/fuzz.sh $(FUZZ) $(PACKAGES)
 
-# Extra flags, such as SIM="-for 1h -record docs/internals/reliability/simulation.jsonl"; SIM=-help lists them.
+# Extra flags, such as SIM="-for 1h -record build/simulation.jsonl"; SIM=-help lists them.
 SIM ?=
 .PHONY: simulate mutants
 simulate: ## run seeded histories of faults on simulated clusters and check the invariants; a minute by default
