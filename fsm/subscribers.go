@@ -172,7 +172,7 @@ func (s step) publishChanges() {
 	}
 }
 
-// publishOwner tells gateways who owns an application, since her applications share their limits (ADR 49), and whether she is a partner.
+// publishOwner tells gateways who owns an application, since her applications share their limits (ADR 66), and whether she is a partner.
 func (s step) publishOwner(tenant, application string) {
 	if !s.isLive(tenant) {
 		return

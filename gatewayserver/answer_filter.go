@@ -15,7 +15,7 @@ import (
 )
 
 // A backend may repeat its key anywhere and in any encoding, most often in an error. So when the proxy has sent a key,
-// it passes on only the parts of the answer that are known to be safe, and the body of a success (ADR 38).
+// it passes on only the parts of the answer that are known to be safe, and the body of a success (ADR 63).
 
 // maxErrorBody is how many bytes of an error are read for its type and its message.
 const maxErrorBody = 64 << 10

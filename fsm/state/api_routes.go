@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// The longest context wins, and among equal ones the host (ADR 38). So no two APIs in force may have the same context and a host in
+// The longest context wins, and among equal ones the host (ADR 57). So no two APIs in force may have the same context and a host in
 // common, or the same context and no host.
 
 // apisByRoute finds the APIs that are in force by the results of API.routes.

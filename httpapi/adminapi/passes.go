@@ -28,7 +28,7 @@ const (
 
 // watchPass is a short-lived credential that lets the portal stream the cluster's status from any node. The
 // portal's session cookie works at only one node, so the portal needs the pass if that node fails
-// (ADR 29).
+// (ADR 54).
 type watchPass struct {
 	Of   string `json:"o"`           // access.Caller.ID of the holder, who must remain a cluster operator
 	By   string `json:"c,omitempty"` // client ID, if the holder is a user

@@ -12,7 +12,7 @@ import (
 )
 
 // corsPolicy decides which web origins may call the endpoints that applications in a browser need (RFC 9700
-// §2.6, OpenID Connect Core §5.3). See ADR 29.
+// §2.6, OpenID Connect Core §5.3). See ADR 55.
 type corsPolicy struct {
 	view  state.ViewFunc
 	index clients.OriginIndex

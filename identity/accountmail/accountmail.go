@@ -4,7 +4,7 @@
 //
 // A mail contains fixed text, the tenant's issuer URL and brand, and a few names. These are shortened, and one that a stranger has
 // chosen is no link and stays out of the subject, so nobody can use the operator's mail server for her own messages. Limits for each
-// recipient, user, tenant and IP address stop floods (ADR 29).
+// recipient, user, tenant and IP address stop floods (ADR 52).
 //
 // Everything is safe for concurrent use.
 package accountmail

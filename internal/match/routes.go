@@ -85,7 +85,7 @@ func (r *Routes) addBackend(mount Mount) {
 	}
 }
 
-// Find selects the mount for a request's host and escaped path (ADR 38). The longest context wins, and an API without one is at
+// Find selects the mount for a request's host and escaped path (ADR 57). The longest context wins, and an API without one is at
 // the root. Among equal contexts, the API with that host wins, else the one without an address, else one that is alone there.
 //
 // The verdict is UnknownOperation unless exactly one API fits. It is AmbiguousPath if a server could read the

@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/plans"
 )
 
-// meter counts the calls of one caller at one API, with one key type (ADR 49).
+// meter counts the calls of one caller at one API, with one key type (ADR 66).
 type meter struct {
 	key plans.Key
 

@@ -11,7 +11,7 @@ after(quit)
 
 // watch opens a window that records every request which is not below the issuer's URL.
 async function watch(t) {
-  const failover = /\/admin\/v1\/cluster\/watch$/ // on a slow machine, the cluster page asks a node directly (ADR 29)
+  const failover = /\/admin\/v1\/cluster\/watch$/ // on a slow machine, the cluster page asks a node directly (ADR 54)
   const window = await visit(t, { allowed: new RegExp(`${failover.source}|status of 401`) }) // requests that are under way at the sign-out get a 401
   const outside = []
   window.on('request', (request) => request.url().startsWith(`${address}/`) || request.url().startsWith('data:') || failover.test(request.url()) || outside.push(request.url()))

@@ -276,7 +276,7 @@ const silence = 4000 // ms without an event before a node counts as down; nodes 
 
 /**
  * watch passes each cluster event to tell until signal is aborted. If the page's own node is down, watch reads from
- * another node and authenticates with a pass (ADR 29). The pass is stored only in this function. tell receives undefined
+ * another node and authenticates with a pass (ADR 54). The pass is stored only in this function. tell receives undefined
  * when no node responds. A reader gets no pass, so she watches only her own node.
  */
 export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) => void, signal: AbortSignal, getsPass = true) => {
