@@ -8,29 +8,22 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/internal/gateway/core"
 )
 
-// readMCPCall reads the body of a request to an MCP server into `in`. If it returns false, it has sent the response.
-func (p *proxy) readMCPCall(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody) bool {
-	body, refused := p.readBody(w, r, in, large, p.MaxBody)
-	switch {
-	case refused == nil:
-		contentType := strings.Join(r.Header.Values("Content-Type"), ",")
-		in.mcp = in.mcp.WithBody(body, contentType, strings.Join(r.Header.Values("Content-Encoding"), ","))
-	case isAboutBody(refused):
-		w.Header().Set(headerRequestID, p.server.logRefusal(in, refused))
-		writeRPCError(w, refused.Status, codeInvalidRequest, refused.Message)
-	default:
-		p.writeRefusal(w, in, refused)
-	}
-	return refused == nil
-}
+const (
+	// smallBody is the size in bytes up to which the proxy reads a body before it has checked the token.
+	smallBody = 64 << 10
+	// maxReserved is the most memory in bytes that a body gets before it has arrived.
+	maxReserved = 256 << 10
+	bodyTimeout = time.Minute // for reading the body of a request to an MCP server or a model
+)
 
 // readBody returns a request's body of at most limit bytes, and keeps it for the backend.
-func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody, limit int64) ([]byte, *core.Refusal) {
+func (c *proxiedCall) readBody(limit int64) ([]byte, *core.Refusal) {
+	p, r, in, large := c.proxy, c.r, c.in, &c.large
 	if r.ContentLength != 0 {
 		// Until its credential is accepted, the request counts as one without. Strangers must not keep out a caller who has one.
 		if busy := in.claim.take(addressShare{anonymous: 1}); busy != nil && p.checkToken(r.Context(), in) != nil {
@@ -39,7 +32,7 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 		defer in.claim.releaseAnonymous() // the decision follows at once
 	}
 
-	var limited io.Reader = http.MaxBytesReader(w, r.Body, limit)
+	var limited io.Reader = http.MaxBytesReader(c.w, r.Body, limit)
 	if r.ContentLength < 0 {
 		limited = claimingReader{limited, &in.claim}
 	}

@@ -32,8 +32,9 @@ type modelMeter struct {
 	callerLeft sync.Once
 }
 
-// startModelMeter returns the meter for an accepted request, whose context is caller. Call its close when the handler ends.
-func startModelMeter(caller context.Context, in *inputs) *modelMeter {
+// startModelMeter returns a meter that follows an exchange. Call its close when the handler ends.
+func startModelMeter(x *exchange) *modelMeter {
+	in, caller := x.in, x.r.Context()
 	m := &modelMeter{request: in.model, call: in.call}
 	if slices.Contains(in.call.Models(), in.model.Model) {
 		m.model = in.model.Model
@@ -42,6 +43,19 @@ func startModelMeter(caller context.Context, in *inputs) *modelMeter {
 
 	m.ctx, m.cancel = context.WithCancelCause(context.WithoutCancel(caller))
 	m.unwatch = context.AfterFunc(caller, m.noteCallerLeft)
+	x.ctx = m.ctx
+	if in.model.openOwnBody != nil {
+		x.transport = optionalUsage{x.transport, m}
+	}
+
+	x.onRequest = func(out *http.Request) *http.Request { return out.WithContext(m.Prepare(out.Context(), out.Header)) }
+	x.onAnswer = func(response *http.Response) {
+		m.watch(response)
+		if caller.Err() != nil { // the answer has come only for its usage
+			in.outcome.noteCallerGone()
+		}
+	}
+	x.onEnd = func() { m.Finish(x.guard.ctx.Err() != nil && !x.guard.hasTimedOut()) }
 	return m
 }
 

@@ -51,20 +51,6 @@ func (p *Pipeline) confineDecision(ctx context.Context, x *tokenRequest) error {
 	return nil
 }
 
-// decide calls authorizeAndMint. If the request enters outage mode on the way, it starts over, so that every token
-// of that mode follows its rules.
-func (p *Pipeline) decide(
-	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
-) error {
-	wasActive := outage.IsActive(ctx)
-	err := p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
-	rotated := err == nil && len(out.Refresh) > 0 // the cluster may count on the client having that token
-	if !wasActive && outage.IsActive(ctx) && !rotated {
-		return p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
-	}
-	return err
-}
-
 // commitInOutage is what remains of commitGrant in outage mode: a one-time assertion is used up on this node, and
 // the client keeps its refresh token (RFC 6749 §6), unless it repeats a rotation from before the outage.
 func (p *Pipeline) commitInOutage(ctx context.Context, x *tokenRequest, out *Response) error {

@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,81 +115,60 @@ func (p *Pipeline) findGrant(name string) (Grant, error) {
 	return grant, nil
 }
 
-// serve authenticates the client and processes its token request. It retries once with up-to-date state after
-// a concurrent change, or if outdated state may have caused a rejection.
+// serve takes a token request through its steps.
 func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *Request, x *tokenRequest, out *Response) error {
 	if err := confineGrant(ctx, grant); err != nil {
 		return err
 	}
-	freshness := grant.Freshness()
-	if freshness != state.Local {
-		fresh, err := p.cfg.View(ctx, freshness)
-		if err != nil {
-			return clients.WrapViewError(err)
-		}
-		v = fresh
-		req.Credentials.Linearizable = freshness.IsLinearizable()
+	if err := p.authenticate(ctx, v, grant, req, x); err != nil {
+		return err
 	}
-	var err error
-	if x.auth, err = p.cfg.Clients.Authenticate(ctx, v, &req.Credentials); err != nil {
-		if err := findClientOfAssertion(ctx, v, grant, req, x, err); err != nil {
-			return err
-		}
-	}
+
 	if grant.Type() == oauth.GrantRefreshToken {
 		if err := p.rotateEarly(ctx, grant, req, x); err != nil {
 			return err
 		}
-		freshness = state.Linearizable
 	}
 	if err := p.prepareReuse(ctx, grant, req, x); err != nil {
 		return err
 	}
-	client, v := x.auth.Client, x.auth.View
-	tenant := v.Tenant(client.GetTenant())
-	err = p.decide(ctx, v, tenant, client, grant, req, x, out)
-	changed := isStaleDecision(err)
-	mayBeOutdated := err != nil && dependsOnRecord(err) && !freshness.IsLinearizable()
-	if !changed && !mayBeOutdated {
-		return err
-	}
-	fresh, viewErr := p.cfg.View(ctx, state.Linearizable)
-	if viewErr != nil {
-		return clients.WrapViewError(viewErr)
-	}
-	freshTenant := fresh.Tenant(client.GetTenant())
-	freshClient := fresh.Client(client.GetTenant(), client.GetId())
-	changed = changed || isRefusal(err) && fresh.Index() != v.Index() // an API may have been registered
-	changed = changed || v.IsSuspended(client) != fresh.IsSuspended(client)
-	if !changed && freshTenant == tenant && freshClient.GetGeneration() == client.GetGeneration() {
-		return err
-	}
-	// The client may have lost its credentials in the newer state, so it is authenticated again.
-	if x.withoutClient {
-		err = findClientOfAssertion(ctx, fresh, grant, req, x, errNoClient)
-	} else {
-		err = p.cfg.Clients.Reauthenticate(ctx, fresh, &req.Credentials, &x.auth)
-	}
-	if err != nil {
-		return err
-	}
-	err = p.decide(ctx, fresh, freshTenant, x.auth.Client, grant, req, x, out)
-	if isStaleDecision(err) {
-		return oauth.TemporarilyUnavailable.With("the client is being changed at the same time; try again").WithRetryAfter(1)
+
+	err := p.decide(ctx, grant, req, x, out)
+	if mayBeOutdated(grant, err) {
+		return p.retry(ctx, grant, req, x, out, err)
 	}
 	return err
 }
 
-// isStaleDecision reports whether a write failed because the state that it was based on has changed.
-func isStaleDecision(err error) bool {
-	return errors.Is(err, command.Stale) || errors.Is(err, command.EpochChanged)
+// authenticate sets x.auth, in a view that is as fresh as the grant needs.
+func (p *Pipeline) authenticate(ctx context.Context, v *state.View, grant Grant, req *Request, x *tokenRequest) (err error) {
+	if freshness := grant.Freshness(); freshness != state.Local {
+		if v, err = p.cfg.View(ctx, freshness); err != nil {
+			return clients.WrapViewError(err)
+		}
+		req.Credentials.Linearizable = freshness.IsLinearizable()
+	}
+
+	if x.auth, err = p.cfg.Clients.Authenticate(ctx, v, &req.Credentials); err != nil {
+		return findClientOfAssertion(ctx, v, grant, req, x, err)
+	}
+	return nil
 }
 
-// dependsOnRecord reports whether the OAuth error err could be caused by an outdated copy of the client or
-// tenant record. If so, a retry with the latest state may succeed.
-func dependsOnRecord(err error) bool {
-	return errors.Is(err, oauth.InvalidClient) || errors.Is(err, oauth.UnauthorizedClient) ||
-		errors.Is(err, oauth.InvalidScope) || errors.Is(err, oauth.InvalidTarget)
+// decide calls authorizeAndMint for the authenticated client. If the request enters outage mode on the way, it starts over, so that
+// every token of that mode follows its rules.
+func (p *Pipeline) decide(ctx context.Context, grant Grant, req *Request, x *tokenRequest, out *Response) error {
+	v, client := x.auth.View, x.auth.Client
+	tenant := v.Tenant(client.GetTenant())
+	wasActive := outage.IsActive(ctx)
+
+	err := p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
+
+	rotated := err == nil && len(out.Refresh) > 0 // the cluster may count on the client having that token
+	if !wasActive && outage.IsActive(ctx) && !rotated {
+		return p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
+	}
+	return err
 }
 
 // authorizeAndMint decides the request and creates the tokens.
@@ -200,6 +178,7 @@ func (p *Pipeline) authorizeAndMint(
 	if err := p.authorize(ctx, v, tenant, client, grant, req, x); err != nil {
 		return err
 	}
+
 	if x.out.IssuedTokenType == oauth.TypeIDJAG {
 		return p.issueIDJAG(ctx, x, out)
 	}
@@ -207,69 +186,6 @@ func (p *Pipeline) authorizeAndMint(
 		return err
 	}
 	return p.mintAndCommit(ctx, x, out)
-}
-
-// authorize runs the checks common to all grant types and grant.Authorize, and leaves the decision in x.
-func (p *Pipeline) authorize(
-	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest,
-) error {
-	grant, err := p.detectRenewal(v, tenant, grant, req.Form, x)
-	if err != nil {
-		return err
-	}
-	if err := cmp.Or(checkAllowed(tenant, client, grant.Type()), CheckSuspension(v, client)); err != nil {
-		return err
-	}
-	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
-	if err != nil {
-		return err
-	}
-	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer}
-	policy.mayHaveRoot = grant.Type() == oauth.GrantTokenExchange
-	var audience []string
-	if asksForIDJAG(grant, req.Form) { // its targets belong to another server
-		grant = idJAGExchange{&p.cfg}
-	} else if audience, err = policy.parseTargets(req.Form); err != nil {
-		return err
-	}
-	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
-	x.in.workload = x.auth.Workload
-	x.in.withoutClient = x.withoutClient
-	x.in.namedBy = x.namedBy
-	x.in.inOutage = outage.IsActive(ctx)
-	x.in.isAdmitted = !policy.mayHaveRoot
-	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
-		return err
-	}
-	x.out = Decision{Audience: audience, head: v.Head()}
-	if err := grant.Authorize(ctx, &x.in, &x.out); err != nil {
-		return err
-	}
-	if a := x.out.Authorization; a != nil && req.Scope != "" && x.out.Rotated == nil { // so that its refreshes get the same audiences
-		a.ScopeGiven = true
-	}
-	if err := p.confineDecision(ctx, x); err != nil {
-		return err
-	}
-	// Both steps run, because each may ask for the request's only retry.
-	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.markOutsiders(ctx, &x.in, &x.out, grant.Type())); err != nil {
-		return err
-	}
-	// These rules hold whatever the grant has decided, so that no grant can forget one.
-	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.basis); err != nil {
-		return err
-	}
-	if err := x.checkOnlyRoles(v, client); err != nil {
-		return err
-	}
-	if err := recordOrigin(&x.in, &x.out); err != nil {
-		return err
-	}
-	p.recordSecret(x)
-	if x.out.IssuedTokenType == oauth.TypeIDJAG {
-		return p.applyAgentRules(v, client, &x.out)
-	}
-	return p.prepareMint(ctx, v, tenant, client, x)
 }
 
 // useCredentials uses up the DPoP proof and the client assertion of a request that is granted. A second call
@@ -280,131 +196,6 @@ func (p *Pipeline) useCredentials(ctx context.Context, x *tokenRequest) error {
 	}
 	return p.cfg.Clients.ConsumeAssertion(ctx, &x.auth)
 }
-
-// prepareMint decides the audience, and loads the keys and custom claims needed to create the tokens. It runs
-// early, so that a failure does not use up a DPoP proof or a client assertion.
-func (p *Pipeline) prepareMint(
-	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest,
-) (err error) {
-	if err := p.prepareClaims(x); err != nil {
-		return err
-	}
-	if err := p.prepareIDTokenKeys(ctx, v, tenant, client, x); err != nil || x.out.Only == FrontID {
-		return err
-	}
-	if client.GetAccessTokenEncryptedAlg() == "" {
-		return nil
-	}
-	x.recipientKey, err = p.recipientKey(ctx, v, client, x.out.Audience)
-	return err
-}
-
-// prepareClaims decides the actor, the audience and the custom claims. It changes no state.
-func (p *Pipeline) prepareClaims(x *tokenRequest) error {
-	if err := p.applyAgentRules(x.in.View, x.in.Client, &x.out); err != nil {
-		return err
-	}
-	if x.out.Only != FrontID {
-		if err := p.decideAndMarkAudience(x); err != nil {
-			return err
-		}
-	}
-	return x.decideClaims()
-}
-
-// fillClaims sets the claims of the access token from the decision.
-func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tokenRequest) error {
-	d, now := &x.out, p.cfg.Now().Unix()
-	lifetime := tokens.AccessLifetime(tenant, client)
-	if d.Authorization != nil && d.SubjectClient != client.GetId() {
-		lifetime = tokens.UserLifetime(tenant, client)
-	}
-	if interval := portalRecheckInterval(x); interval > 0 {
-		lifetime = min(lifetime, interval+1) // exp is rounded down, and the recheck must be due by then
-	}
-	if d.Until != 0 {
-		if lifetime = min(lifetime, d.Until-now); lifetime < 1 {
-			return oauth.InvalidRequest.With("the presented token has expired in the meantime; get a new one")
-		}
-	}
-	alg, err := p.cfg.Minter.ChooseAlg(x.in.View, client, state.ForAccessToken)
-	if err != nil {
-		return err
-	}
-	x.claims = tokens.Claims{
-		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), Scope: d.Scope, Audience: d.Audience,
-		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient, DerivedFrom: d.accessOrigin, Application: client.GetApplication(),
-		IssuedAt: now, Expires: now + lifetime, Alg: alg,
-	}
-	x.claims.JKT = x.in.Binding.JKT
-	x.claims.X5T = x.in.Binding.X5T
-	x.claims.PlainTyp = usesPlainTyp(&x.in, d.Audience)
-	x.claims.WSO2 = client.GetAccessTokenProfile() == clients.ProfileWSO2
-	if a := d.Authorization; a != nil {
-		x.claims.AuthTime = a.GetAuthTime()
-		x.claims.ACR = a.GetAcr()
-		x.claims.AMR = a.GetAmr()
-		x.claims.Act = a.GetAct()
-	}
-	x.claims.Details = d.Details
-	x.claims.Outage = x.in.inOutage
-	x.claims.Extra = x.customClaims
-	x.claims.Userinfo = x.userinfoClaims
-	if d.agent != nil {
-		x.claims.IssuedID = &x.issuedID
-	}
-	return nil
-}
-
-// mintTokens writes the access token and the ID token to out, as far as the decision asks for them.
-func (p *Pipeline) mintTokens(
-	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, x *tokenRequest, out *Response,
-) error {
-	d := &x.out
-	if err := p.markClientUsed(ctx, &x.in, d); err != nil {
-		return err
-	}
-	err := p.fillClaims(tenant, client, x)
-	if err != nil {
-		return err
-	}
-	out.Details = d.Details
-	out.Resources = d.reportedResources()
-	err = p.reuseOrMint(ctx, x, out)
-	if err == nil && d.Authorization != nil && d.Only != FrontToken {
-		err = p.mintIDToken(ctx, v, tenant, client, x, out)
-	}
-	if err != nil {
-		return err
-	}
-	// Check freshness again: a node that was paused while signing must not return the token.
-	if _, err := p.cfg.View(ctx, state.Local); err != nil {
-		return clients.WrapViewError(err)
-	}
-	out.ExpiresIn = x.claims.Expires - x.claims.IssuedAt
-	out.Scope = d.Scope
-	out.DPoP = x.claims.JKT != ""
-	out.IssuedTokenType = d.IssuedTokenType
-	return nil
-}
-
-// mintAccessToken writes a new access token for x.claims to out, if the decision asks for one.
-func (p *Pipeline) mintAccessToken(ctx context.Context, x *tokenRequest, out *Response) (err error) {
-	v, client := x.in.View, x.in.Client
-	switch {
-	case x.out.Only == FrontID:
-		out.Token = out.Token[:0]
-	case client.GetAccessTokenFormat() == formatOpaque:
-		out.Token, err = p.cfg.Opaque.AppendToken(ctx, out.Token[:0], v, x.in.Tenant, client, &x.claims)
-	case client.GetAccessTokenEncryptedAlg() != "":
-		err = p.mintEncrypted(ctx, v, client, x, out)
-	default:
-		out.Token, err = p.cfg.Minter.AppendJWT(ctx, out.Token[:0], v, &x.claims)
-	}
-	return err
-}
-
-const formatOpaque = "opaque"
 
 func (p *Pipeline) observeResult(grant Grant, err error) {
 	var name oauth.GrantType

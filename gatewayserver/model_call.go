@@ -38,8 +38,40 @@ func listsModels(api *match.API) bool {
 	return slices.ContainsFunc(api.Plans.Offered, func(p match.Plan) bool { return len(p.Models) > 0 })
 }
 
+// serveModelCall is the proxy's step for an API that serves models. It holds the call to the caller's budget and list of models, and
+// charges the tokens of the answer.
+func (c *proxiedCall) serveModelCall() *core.Refusal {
+	if refused := c.readModelCall(); refused != nil {
+		return refused
+	}
+	model := c.in.model
+	if model == nil {
+		return c.servePlainCall()
+	}
+	defer func() { model.reservation.Release(0) }() // unless its meter has, for whatever reason the call ends
+
+	if refused := c.decide(c.admitModelCaller); refused != nil {
+		return adviseOnWebSocket(model, refused)
+	}
+
+	x := c.newExchange()
+	if model.isCharged() {
+		meter := startModelMeter(x)
+		defer meter.close()
+	}
+	return x.forward()
+}
+
+func (c *proxiedCall) admitModelCaller(who *core.Identity) *core.Refusal {
+	if refused := c.admitCaller(who); refused != nil {
+		return refused
+	}
+	return c.proxy.checkModelCall(c.route.API, c.in)
+}
+
 // readModelCall sets in.model for a request with a body, or for a WebSocket.
-func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, route core.Route, in *inputs, large *largeBody) *core.Refusal {
+func (c *proxiedCall) readModelCall() *core.Refusal {
+	r, route, in := c.r, c.route, c.in
 	if r.ContentLength == 0 { // such as a GET of a stored answer, which states its usage again
 		if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 			in.model = &modelRequest{isWebSocket: true}
@@ -54,7 +86,7 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, route core
 		return nil
 	}
 
-	body, refused := p.readBody(w, r, in, large, max(p.MaxBody, minModelBody))
+	body, refused := c.readBody(max(c.proxy.MaxBody, minModelBody))
 	if refused != nil {
 		return refused
 	}
@@ -95,7 +127,7 @@ func splitBackendPath(r *http.Request, route core.Route) (base, rest string) {
 
 // isCharged reports whether the call may run a model.
 func (m *modelRequest) isCharged() bool {
-	return m != nil && m.endpoint != modelusage.TokenCount && m.endpoint != modelusage.Stored
+	return m.endpoint != modelusage.TokenCount && m.endpoint != modelusage.Stored
 }
 
 // hasPlanForModels reports whether the caller's plan limits tokens or models.
@@ -115,7 +147,7 @@ func (in *inputs) checkBehindProxy() *core.Refusal {
 
 // checkModelCall refuses a call that would get around the caller's budget or list of models.
 func (p *proxy) checkModelCall(api *match.API, in *inputs) *core.Refusal {
-	if in.model == nil || !hasPlanForModels(in.call) {
+	if !hasPlanForModels(in.call) {
 		return nil
 	}
 	if in.model.isWebSocket {
@@ -175,8 +207,8 @@ func newWebSocketRefusal() *core.Refusal {
 }
 
 // adviseOnWebSocket replaces the refusal of a model's WebSocket that the API does not list.
-func adviseOnWebSocket(in *inputs, refused *core.Refusal) *core.Refusal {
-	if in.model == nil || !in.model.isWebSocket || refused.Reason != core.UnknownOperation {
+func adviseOnWebSocket(model *modelRequest, refused *core.Refusal) *core.Refusal {
+	if !model.isWebSocket || refused.Reason != core.UnknownOperation {
 		return refused
 	}
 
