@@ -187,7 +187,7 @@ func (g *group) ask(ctx context.Context, id, topic string, body []byte) ([]byte,
 		if answer == nil {
 			return nil, fmt.Errorf("topic %q is unknown", topic)
 		}
-		return answer(ctx, id, body)
+		return answer(withoutValues{ctx}, id, body)
 	}
 	client, err := g.clientOf(id)
 	if err != nil {
@@ -199,6 +199,12 @@ func (g *group) ask(ctx context.Context, id, topic string, body []byte) ([]byte,
 	}
 	return resp.GetBody(), nil
 }
+
+// withoutValues gives a handler on this node what one on another node gets: the end of the caller's context, and none of its values.
+// With the caller's idempotency key, the handler's own write would count as a repeat.
+type withoutValues struct{ context.Context }
+
+func (withoutValues) Value(any) any { return nil }
 
 // askJSON sends a query to a node and decodes its answer.
 func (g *group) askJSON(ctx context.Context, id, topic string, query, answer any) error {

@@ -310,12 +310,7 @@ func (k *Keys) RequestRefresh(ctx context.Context, tenant, name string) error {
 	if err != nil {
 		return err
 	}
-
-	// The leader may be this node. Its write is no part of the caller's, whose idempotency key would make it a repeat.
-	own, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
-	_, err = k.cfg.Ask(own, leader, TopicKeys, body)
+	_, err = k.cfg.Ask(ctx, leader, TopicKeys, body)
 	return err
 }
 
