@@ -53,26 +53,33 @@ func (s *site) checkLists(want lists, ignored ...string) {
 	s.t.Helper()
 	require.NotEmpty(s.t, want)
 	for _, path := range slices.Sorted(maps.Keys(want)) {
-		if bare, _, _ := strings.Cut(path, "?"); !slices.Contains(ignored, bare) {
-			assert.Empty(s.t, findLosses("", withoutReaderRole(want[path]), withoutReaderRole(s.readAnswer(path)), ignored), path)
+		bare, _, _ := strings.Cut(path, "?")
+		if slices.Contains(ignored, bare) {
+			continue
 		}
+
+		got := s.readAnswer(path)
+		if bare == "/admin/v1/roles" && findReaderRole(want[path]) < 0 && s.readLevel() >= 2 {
+			got = s.cutReaderRole(got)
+		}
+		assert.Empty(s.t, findLosses("", want[path], got, ignored), path)
 	}
 }
 
-// withoutReaderRole leaves out the built-in role that feature level 2 adds to every tenant's list.
-func withoutReaderRole(answer any) any {
-	list, _ := answer.(object)
-	items, isList := list["items"].([]any)
-	if !isList {
-		return answer
-	}
+// cutReaderRole requires the built-in role that feature level 2 adds to every tenant, and returns the list without it.
+func (s *site) cutReaderRole(roles any) any {
+	s.t.Helper()
+	i := findReaderRole(roles)
+	require.GreaterOrEqual(s.t, i, 0, "the upgrade has not added the role %s", oauth.RoleReader)
 
-	list = maps.Clone(list)
-	list["items"] = slices.DeleteFunc(slices.Clone(items), func(item any) bool {
-		role, _ := item.(object)
-		return role["name"] == oauth.RoleReader
-	})
+	list := roles.(object)
+	list["items"] = slices.Delete(list["items"].([]any), i, i+1)
 	return list
+}
+
+func findReaderRole(roles any) int {
+	items, _ := roles.(object)["items"].([]any)
+	return slices.IndexFunc(items, func(role any) bool { return role.(object)["name"] == oauth.RoleReader })
 }
 
 // findLosses describes each value in want that got lacks, or has otherwise.
