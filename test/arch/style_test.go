@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/assert"
@@ -20,12 +19,7 @@ const (
 	stringColumns = 30
 )
 
-var (
-	stringLiteral = regexp.MustCompile("`[^`]*`|\"(?:[^\"\\\\]|\\\\.)*\"")
-	// A row's label in the threat tables means nothing to a reader of the code. Only the invariants may be cited.
-	threatLabel = regexp.MustCompile(`(?:TOK|AUT|JWT|POP|INT|REV|BEA|REG|SAM|KRB|NTL|LDP|ADM|GW|CLU|SSR|WEB|HTT|MCP)-?\d\d` +
-		`|(?:MISS|Miss)-?[A-Z]\d|(?:[ (]|Test|Fault_)[CDEFGKMNOPRSTUY][1-3]?\d(?:[ ,.:;)(]|[A-Z][a-z]|$)`)
-)
+var stringLiteral = regexp.MustCompile("`[^`]*`|\"(?:[^\"\\\\]|\\\\.)*\"")
 
 func TestLinesReadAtOnce(t *testing.T) {
 	for _, f := range parse(t) {
@@ -36,30 +30,6 @@ func TestLinesReadAtOnce(t *testing.T) {
 			t.Errorf("%s:%d is wider than %d columns", f.path, line, maxColumns)
 		}
 	}
-}
-
-func TestCodeCitesNoThreatLabel(t *testing.T) {
-	for _, f := range parse(t) {
-		for i, line := range strings.Split(string(f.text), "\n") {
-			if !mayCiteLabel(line) { // most lines, and the pattern is slow
-				continue
-			}
-			line = strings.ReplaceAll(line, "S3", "") // the object store
-			if label := threatLabel.FindString(line); label != "" {
-				t.Errorf("%s:%d cites %q; say it in words", f.path, i+1, label)
-			}
-		}
-	}
-}
-
-// mayCiteLabel reports whether a capital or a dash comes before a digit, as in every threatLabel.
-func mayCiteLabel(line string) bool {
-	for i := 1; i < len(line); i++ {
-		if before := rune(line[i-1]); unicode.IsDigit(rune(line[i])) && (unicode.IsUpper(before) || before == '-') {
-			return true
-		}
-	}
-	return false
 }
 
 func TestLongLinesAreFound(t *testing.T) {

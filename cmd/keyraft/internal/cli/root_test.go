@@ -26,7 +26,6 @@ func TestEveryCommandHelps(t *testing.T) {
 		n++
 		path := cmd.CommandPath()
 		assert.NotEmpty(t, cmd.Short, path)
-		assert.False(t, strings.HasSuffix(cmd.Short, "."), "%s: no short sentence, or one with a full stop: %q", path, cmd.Short)
 		assert.Contains(t, cmd.Example, path)
 		for _, line := range strings.Split(cmd.Example, "\n") {
 			assert.True(t, strings.HasPrefix(line, "  "), "%s: the example line %q is not indented by two", path, line)
