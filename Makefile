@@ -11,7 +11,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = $(if $(filter build,$^),KEYRAFT_BIN="$(CURDIR)/bin/keyraft") $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench performance regions scale test server-test tools-test cluster-test race fuzz lint loadtest integrations proxy-latency proxy-cost conformance portal proto admin-client clean
+.PHONY: help build run cluster bench performance test server-test tools-test cluster-test race fuzz lint loadtest integrations proxy-cost conformance portal proto admin-client clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -56,31 +56,18 @@ upgrade-data: ## close a format: record its data as test data, with the program 
 	@test -n "$(COMMIT)" || { echo "name the commit, such as: make upgrade-data COMMIT=HEAD"; exit 2; }
 	KEYRAFT_RECORD=$(COMMIT) $(GO) test -count=1 -timeout 30m -run '^TestRecordFormat$$' ./test/e2e/upgrade
 
-# Extra flags for the benchmark suite, such as BENCH="-rounds 7 -for 5s" or BENCH="-only jwt".
+# Extra flags for the benchmarks, such as BENCH="-rounds 7 -for 5s" or BENCH="-only jwt"; BENCH=-help lists them.
 BENCH ?=
+# The build to compare with. Beside itself, a build shows its own figures and the machine's noise.
+BASE ?= bin/keyraft
 RUNBENCH = KEYRAFT_COMMIT=$$(git rev-parse --short HEAD 2>/dev/null) $(GO) run ./loadtest/bench
 
-.PHONY: bin/bench
-bin/bench: build
-	$(GO) build -o bin/ceiling ./loadtest/ceiling
-	$(GO) test -c -o bin/ ./cluster/logstore ./internal/gateway/core ./fsm ./server
-
-bench: $(if $(BASE),build,bin/bench) ## run all benchmarks and write build/bench.json; BASE=binary compares two builds instead
-ifdef BASE
-	$(RUNBENCH) -base $(BASE) -rounds 3 -for 800ms -out build/compare.json $(BENCH)
-else
-	$(RUNBENCH) $(BENCH)
-endif
+bench: build ## compare this build with the program BASE, and write build/compare.json (Linux)
+	$(RUNBENCH) -base $(BASE) -rounds 3 -for 800ms $(BENCH)
 
 performance: build ## measure what the performance page and the README show, and write both; needs Node.js, Maven and OpenSSL 3
 	$(GO) test -c -o bin/ ./internal/gateway/core
-	KEYRAFT_REQUIRE=all $(RUNBENCH) -page -peers all -for 1500ms $(BENCH)
-
-regions: build ## measure a cluster with 150 ms between two regions, and an outage of ten minutes; BASE=binary adds another build (Linux)
-	$(RUNBENCH) -regions build/regions.json -for 5s $(if $(BASE),-base $(BASE)) $(BENCH)
-
-scale: bin/bench ## measure rate, latency and memory with growing numbers of clients, tokens, revocations, gateways, connections
-	$(RUNBENCH) -scale build/scale.json $(BENCH)
+	$(RUNBENCH) -page -for 1500ms $(BENCH)
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
 CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/format0 ./test/e2e/upgrade ./test/sim
@@ -172,9 +159,6 @@ integrations: build ## run the guides in docs/integrations against the real prog
 	cd test/integrations && KEYRAFT_SUITE=all KEYRAFT_INTEGRATIONS=$(ONLY) $(GOTEST) -count=1 -timeout 2h -run '^TestGuide' -update
 
 ROUNDS ?= 15
-proxy-latency: build ## compare nginx, Traefik, Caddy and Envoy asking the gateway with the same proxies asking an empty responder
-	cd test/integrations && KEYRAFT_INTEGRATIONS=$(ONLY) KEYRAFT_LATENCY_ROUNDS=$(ROUNDS) $(GOTEST) -count=1 -timeout 30m -run '^TestMeasureProxyLatency$$'
-
 proxy-cost: build ## compare the CPU time of a checked call through our proxy, nginx, Envoy and HAProxy
 	cd test/integrations && KEYRAFT_COST_ROUNDS=$(ROUNDS) $(GOTEST) -count=1 -timeout 30m -run '^TestMeasureProxyCost$$'
 

@@ -6,13 +6,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -102,77 +97,4 @@ func BenchmarkRestoreStream(b *testing.B) {
 		n.mustRestore(bytes.NewReader(stream))
 	}
 	reportPerRow(b, int(rows), end)
-}
-
-// BenchmarkApplyAlone applies an entry of 64 opaque tokens every 2 ms and reports the p99 latency.
-func BenchmarkApplyAlone(b *testing.B) {
-	benchmarkApply(b, func(*testNode, <-chan struct{}) error { return nil })
-}
-
-// BenchmarkApplyBesideSnapshot is like BenchmarkApplyAlone, but streams a snapshot to a file concurrently. It
-// repeats the snapshot to simulate a much larger one.
-func BenchmarkApplyBesideSnapshot(b *testing.B) {
-	path := filepath.Join(b.TempDir(), "snapshot")
-	benchmarkApply(b, func(n *testNode, done <-chan struct{}) error {
-		s, err := n.Snapshot(t0)
-		if err != nil {
-			return err
-		}
-		defer s.Release()
-		for {
-			select {
-			case <-done:
-				return nil
-			default:
-			}
-			if err := streamTo(path, s); err != nil {
-				return err
-			}
-		}
-	})
-}
-
-func streamTo(path string, s *Snapshot) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = s.WriteTo(f)
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	return err
-}
-
-func benchmarkApply(b *testing.B, beside func(n *testNode, done <-chan struct{}) error) {
-	b.Helper()
-	n, _ := newLargeNode(b)
-	done := make(chan struct{})
-	var other sync.WaitGroup
-	var otherErr error
-	other.Go(func() { otherErr = beside(n, done) })
-
-	serial := uint64(*benchRows)
-	var took []time.Duration
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-
-	for b.Loop() {
-		data := n.tokenEntry(serial, 64)
-		serial += 64
-		<-tick.C
-		begun := time.Now()
-		n.applyRaw(data)
-		took = append(took, time.Since(begun))
-	}
-
-	close(done)
-	other.Wait()
-	if otherErr != nil {
-		b.Fatal(otherErr)
-	}
-
-	slices.Sort(took)
-	b.ReportMetric(float64(took[len(took)/2].Nanoseconds())/1e3, "p50-us")
-	b.ReportMetric(float64(took[len(took)*99/100].Nanoseconds())/1e3, "p99-us")
 }

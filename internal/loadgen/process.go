@@ -11,7 +11,6 @@ type Process struct {
 // readAll returns the summed CPU time and memory of this process and the other processes listed in p.With.
 func (p *Process) readAll() (sample, error) {
 	all, err := p.read()
-	all.own = all.cpu
 	for _, pid := range p.With {
 		if err != nil {
 			return sample{}, err
@@ -26,20 +25,18 @@ func (p *Process) readAll() (sample, error) {
 // sample is the CPU time and memory that a process has used since it started.
 type sample struct {
 	cpu, user, system time.Duration
-	own               time.Duration // CPU time without the processes in With
 	rss, peak         int64
 }
 
 func (s sample) addSample(o sample) sample {
 	return sample{
-		own: s.own, cpu: s.cpu + o.cpu, user: s.user + o.user, system: s.system + o.system, rss: s.rss + o.rss, peak: s.peak + o.peak,
+		cpu: s.cpu + o.cpu, user: s.user + o.user, system: s.system + o.system, rss: s.rss + o.rss, peak: s.peak + o.peak,
 	}
 }
 
 // Usage is the CPU time and memory that a process used during a run.
 type Usage struct {
 	CPU    time.Duration // user and system, to the nanosecond
-	Own    time.Duration // CPU time without the processes in With
 	User   time.Duration // to 10 ms, as is System
 	System time.Duration
 	RSS    int64  // bytes at the end
@@ -69,7 +66,7 @@ func (u *Usage) PerOp() time.Duration {
 
 func (s sample) usageSince(begun sample, ops uint64) *Usage {
 	return &Usage{
-		CPU: s.cpu - begun.cpu, Own: s.own - begun.own, User: s.user - begun.user, System: s.system - begun.system,
+		CPU: s.cpu - begun.cpu, User: s.user - begun.user, System: s.system - begun.system,
 		RSS: s.rss, Peak: s.peak, Ops: ops,
 	}
 }

@@ -150,6 +150,3 @@ func Machine() string {
 	}
 	return fmt.Sprintf("%d cores%s, %s/%s, %s", runtime.NumCPU(), model, runtime.GOOS, runtime.GOARCH, runtime.Version())
 }
-
-// syncData flushes a file's data to disk.
-func syncData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -38,7 +37,6 @@ func TestUsageOfAProcess(t *testing.T) {
 	require.GreaterOrEqual(t, r.Usage.RSS, int64(1<<20))
 	f := r.ToMetrics()
 	assert.Equal(t, toMicros(r.Usage.PerOp()), f["cpu_us"])
-	assert.Equal(t, float64(r.Usage.RSS), f["rss_bytes"])
 	assert.Equal(t, r.Rate, f["rate"])
 
 	cpu, err := self.CPUTime()
@@ -63,12 +61,9 @@ func TestUsageOfAProcess(t *testing.T) {
 	require.NoError(t, err)
 	assert.GreaterOrEqual(t, both.cpu, 2*ended.cpu)
 	assert.GreaterOrEqual(t, both.rss, ended.rss)
-	assert.GreaterOrEqual(t, both.own, ended.cpu)
-	assert.LessOrEqual(t, both.own, both.cpu-ended.cpu)
 
-	u = (sample{cpu: 9, own: 5}).usageSince(sample{cpu: 2, own: 1}, 1)
+	u = (sample{cpu: 9}).usageSince(sample{cpu: 2}, 1)
 	assert.EqualValues(t, 7, u.CPU)
-	assert.EqualValues(t, 4, u.Own)
 
 	for _, deadProcess := range []*Process{{PID: os.Getpid(), With: []int{1 << 22, os.Getpid()}}, {PID: 1 << 22, With: []int{os.Getpid()}}} {
 		_, err := deadProcess.readAll()
@@ -93,21 +88,6 @@ func TestKibibytesAreParsed(t *testing.T) {
 	for name, want := range map[string]int64{"VmRSS:": 1 << 20, "VmHWM:": 2 << 20, "VmSwap:": 0, "Bad:": 0} {
 		assert.Equal(t, want, statusBytes(status, name), name)
 	}
-}
-
-// TestSyncMeasuresAndLeavesNoFiles checks that the fsync benchmark gives results and leaves no files.
-func TestSyncMeasuresAndLeavesNoFiles(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	f, err := Sync(dir, 10*time.Millisecond)
-	require.NoError(t, err)
-	assert.Positive(t, f["rate"])
-	assert.Positive(t, f["p50_us"])
-	left, err := os.ReadDir(dir)
-	require.NoError(t, err)
-	assert.Empty(t, left)
-	_, err = Sync(filepath.Join(dir, "nowhere"), time.Millisecond)
-	assert.Error(t, err, "a folder that is not there")
 }
 
 // TestPinLeavesOneCore checks that a process is pinned to exactly one core.

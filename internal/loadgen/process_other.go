@@ -5,7 +5,6 @@ package loadgen
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 )
 
@@ -30,6 +29,3 @@ func Cores() ([]int, error) {
 func Machine() string {
 	return fmt.Sprintf("%d cores, %s/%s, %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 }
-
-// syncData flushes a file's data to disk.
-func syncData(f *os.File) error { return f.Sync() }

@@ -8,22 +8,16 @@ import (
 )
 
 // Metrics holds the named results of one benchmark run: "rate", "cpu_us" (CPU time per operation), "p50_us",
-// "p99_us", "rss_bytes", "peak_bytes" and "failed". If several processes were measured, "own_us" is the main
-// process's part of "cpu_us".
+// "p99_us" and "failed".
 type Metrics map[string]float64
 
-// ToMetrics returns the run's results as named values, such as "rate". CPU and memory values are included if
+// ToMetrics returns the run's results as named values, such as "rate". The CPU time is included if
 // the server process was measured.
 func (r *Result) ToMetrics() Metrics {
 	us := func(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 	f := Metrics{"rate": r.Rate, "p50_us": us(r.All.At(50)), "p99_us": us(r.All.At(99)), "failed": float64(r.Failed())}
 	if r.Usage != nil {
 		f["cpu_us"] = us(r.Usage.PerOp())
-		f["rss_bytes"] = float64(r.Usage.RSS)
-		f["peak_bytes"] = float64(r.Usage.Peak)
-		if r.Usage.Ops > 0 && r.Usage.Own != r.Usage.CPU {
-			f["own_us"] = us(r.Usage.Own) / float64(r.Usage.Ops)
-		}
 	}
 	return f
 }
@@ -36,7 +30,6 @@ type Row struct {
 
 // Table holds the results of several benchmarks (rows), each of which was repeated in several rounds.
 type Table struct {
-	Rows   []string
 	Rounds []map[string]Metrics // by the name of the row
 }
 
@@ -44,9 +37,6 @@ type Table struct {
 // equally. On an error, it also returns the results so far.
 func RunRounds(ctx context.Context, rounds int, rows []Row) (*Table, error) {
 	t := new(Table)
-	for _, r := range rows {
-		t.Rows = append(t.Rows, r.Name)
-	}
 	for i := range rounds {
 		t.Rounds = append(t.Rounds, map[string]Metrics{})
 		for _, r := range rows {
@@ -71,7 +61,7 @@ type Stats struct {
 // StatsOf returns the median, minimum and maximum of one metric over all rounds. row names the benchmark, and
 // figure names the metric.
 func (t *Table) StatsOf(row, figure string) Stats {
-	return t.StatsFunc(func(round map[string]Metrics) (float64, bool) {
+	return t.statsFunc(func(round map[string]Metrics) (float64, bool) {
 		v, ok := round[row][figure]
 		return v, ok
 	})
@@ -80,16 +70,16 @@ func (t *Table) StatsOf(row, figure string) Stats {
 // RatioOf divides the metric `figure` of benchmark `row` by the metric `limitFigure` of benchmark `limit`,
 // once for each round. It returns the median, minimum and maximum of these ratios.
 func (t *Table) RatioOf(row, figure, limit, limitFigure string) Stats {
-	return t.StatsFunc(func(round map[string]Metrics) (float64, bool) {
+	return t.statsFunc(func(round map[string]Metrics) (float64, bool) {
 		v, ok := round[row][figure]
 		divisor, hasDivisor := round[limit][limitFigure]
 		return v / divisor, ok && hasDivisor && divisor != 0
 	})
 }
 
-// StatsFunc returns the statistics of a value computed from each round. It skips rounds for which the
+// statsFunc returns the statistics of a value computed from each round. It skips rounds for which the
 // function returns false.
-func (t *Table) StatsFunc(valueOf func(round map[string]Metrics) (float64, bool)) Stats {
+func (t *Table) statsFunc(valueOf func(round map[string]Metrics) (float64, bool)) Stats {
 	var values []float64
 	for _, round := range t.Rounds {
 		if v, ok := valueOf(round); ok {

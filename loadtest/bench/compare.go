@@ -32,7 +32,7 @@ func allComparisons() []comparison {
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
 		"introspect_leader", "introspect_follower", "opaque_issue_3voters", fourWritersRow, loneRefreshRow, gatewayStartRow,
-		proxyPlanRow, "tls_kept", "tls_full",
+		proxyPlanRow, "tls_kept", "tls_resumed", "tls_full", "tls_full_rsa",
 	}, rowNames(new(testbed).trafficSetups())...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
@@ -46,9 +46,10 @@ func allComparisons() []comparison {
 		out = append(out, comparison{besideRS256Row + "_" + what, besideRS256Row, what + "_us", "µs"})
 	}
 	out = append(out, comparison{loneRefreshRow + "_entries", loneRefreshRow, "entries", "log entries"})
-	out = append(out, comparison{"failover_writes", "failover_writes", "resume_ms", "ms"})
-	out = append(out, usageComparisons()...)
-	out = slices.Concat(out, popularAPIComparisons(), commandComparisons(), scimComparisons())
+	for _, row := range []string{"failover_writes", "failover_silent", "failover_lan"} {
+		out = append(out, comparison{row, row, "resume_ms", "ms"})
+	}
+	out = slices.Concat(out, planComparisons(), usageComparisons(), popularAPIComparisons(), commandComparisons(), scimComparisons())
 	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
@@ -70,7 +71,7 @@ type comparisonDocument struct {
 	Rounds  int                `json:"rounds"`
 	Small   bool               `json:"small,omitempty"`
 	Results []comparisonResult `json:"results"`
-	// LeftOut maps the benchmarks that failed to the reason.
+	// LeftOut maps the benchmarks that failed or were skipped to the reason.
 	LeftOut map[string]string `json:"left_out,omitempty"`
 }
 
@@ -146,7 +147,8 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 		return o, 1
 	}
 	switch row {
-	case "delta_100_gateways", "idle_cluster", "failover_writes", loneRefreshRow, gatewayStartRow, besideRS256Row,
+	case "delta_100_gateways", "idle_cluster", "failover_writes", "failover_silent", "failover_lan", limitsRow,
+		loneRefreshRow, gatewayStartRow, besideRS256Row,
 		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow,
 		applyFirstRow, applyUnchangedRow, applyGrowthRow, importAgainRow, scimMemberRow, scimGrowthRow, scimGroupRow:
 		// Too little happens in a turn.
@@ -186,11 +188,16 @@ func compareRows(ctx context.Context, o options, rows []string, table *loadgen.T
 				name = baseRowName(name)
 			}
 			run, setupErr := setup.prepare(ctx)
+			if errors.Is(setupErr, errSkipped) {
+				leftOut[name] = setupErr.Error()
+				return nil
+			}
 			if setupErr != nil {
 				leftOut[name] = setupErr.Error()
 				return fmt.Errorf("%s: %w", name, setupErr)
 			}
-			prepared[setup.row] = append(prepared[setup.row], loadgen.Row{Name: name, Run: run})
+			patiently := func(ctx context.Context) (loadgen.Metrics, error) { return s.o.repeatIfNothingDone(ctx, run) }
+			prepared[setup.row] = append(prepared[setup.row], loadgen.Row{Name: name, Run: patiently})
 		}
 		servers = slices.AppendSeq(servers, maps.Values(s.servers))
 	}
@@ -286,4 +293,10 @@ func (d comparisonDocument) printTable(w io.Writer) error {
 		}
 	}
 	return nil
+}
+
+// rowMetric returns a function that reads the metric name of the benchmark row from the results of one round
+// of benchmarks.
+func rowMetric(row, name string) func(round) float64 {
+	return func(r round) float64 { return r[row][name] }
 }

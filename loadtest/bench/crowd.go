@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // addClients registers many clients on a node. The API would take minutes for a million, so it adds them to a
@@ -82,6 +83,15 @@ func (v *runningServer) snapshot(ctx context.Context, method string, body io.Rea
 	}
 	_, err = io.Copy(into, resp.Body)
 	return err
+}
+
+// snapshotURL returns where to save or restore a snapshot. A restore must be exact, or the rows that we have added
+// count as deleted since the backup.
+func (v *runningServer) snapshotURL(method string) string {
+	if method == http.MethodPost {
+		return v.ready.URL + admin.RestoreSnapshot(&admin.RestoreSnapshotParams{Exact: true}).Target()
+	}
+	return v.ready.URL + admin.SaveSnapshot().Target()
 }
 
 // growSnapshot copies a snapshot file and adds the given number of clients to the copy. dir is a folder for

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -75,11 +74,10 @@ func (w *writers) run(ctx context.Context, api proc.API) {
 	}
 }
 
-// stopAndCollect stops the writers and returns the acknowledged writes in order of completion.
+// stopAndCollect stops the writers and returns the acknowledged writes.
 func (w *writers) stopAndCollect() []ack {
 	w.stop()
 	w.wg.Wait()
-	slices.SortFunc(w.acks, func(a, b ack) int { return a.done.Compare(b.done) })
 	return w.acks
 }
 
@@ -116,19 +114,6 @@ func firstAckAfter(acks []ack, after time.Time) (first time.Time, ok bool) {
 		}
 	}
 	return first, ok
-}
-
-// longestGap returns the longest period within [from, to] in which no write was acknowledged. acks must be
-// sorted by completion time.
-func longestGap(acks []ack, from, to time.Time) (longest time.Duration) {
-	last := from
-	for _, a := range acks {
-		if a.done.Before(from) || a.done.After(to) {
-			continue
-		}
-		longest, last = max(longest, a.done.Sub(last)), a.done
-	}
-	return max(longest, to.Sub(last))
 }
 
 // jwtLoad is a background load that requests JWTs until it is stopped.
@@ -174,53 +159,6 @@ func (i *jwtLoad) stopAndCollect() (served float64, err error) {
 		fmt.Fprintf(os.Stderr, "bench: %d JWTs were not issued: %+v\n", failed, i.r.Failures())
 	}
 	return float64(i.r.OK()) / float64(i.r.OK()+failed), nil
-}
-
-// measureTransfer transfers leadership under write load. The result "gap_ms" is the longest time without an
-// acknowledged write, and is at least the latency of one write.
-func (t *threeNodes) measureTransfer(ctx context.Context) (f loadgen.Metrics, err error) {
-	leader, err := t.awaitLeader(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	w := t.startWriters(ctx, t.c.Nodes...)
-	defer w.stopAndCollect()
-	jwts, err := t.startJWTLoad(ctx, t.c.Nodes...)
-	if err != nil {
-		return nil, err
-	}
-	defer jwts.stop()
-	if err := w.awaitSteadyLoad(ctx, len(t.c.Nodes)); err != nil {
-		return nil, err
-	}
-
-	begun := time.Now()
-	if err := leader.CallAdmin(ctx, admin.TransferLeader(admin.TransferRequest{}), nil); err != nil {
-		return nil, fmt.Errorf("hand over: %w", err)
-	}
-	took := time.Since(begun)
-	if err := sleepContext(ctx, t.s.o.long); err != nil {
-		return nil, err
-	}
-
-	until := time.Now()
-	acks := w.stopAndCollect()
-	served, err := jwts.stopAndCollect()
-	if err != nil {
-		return nil, err
-	}
-
-	next, err := t.awaitLeader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if next == leader {
-		return nil, fmt.Errorf("%s leads again after it handed over", leader.Name)
-	}
-	return loadgen.Metrics{
-		"gap_ms": toMillis(longestGap(acks, begun, until)), "transfer_ms": toMillis(took), "writes": float64(len(acks)), "served": served,
-	}, nil
 }
 
 // sleepContext waits for the given duration or until ctx is done.
@@ -295,8 +233,10 @@ func (t *threeNodes) measureFailover(ctx context.Context, fail func(*proc.Proces
 	if err := t.restartNode(ctx, leader); err != nil {
 		return nil, err
 	}
-	kept, err := durableFraction(ctx, acks, t.c.Nodes)
-	return loadgen.Metrics{"resume_ms": toMillis(first.Sub(begun)), "writes": float64(len(acks)), "served": served, "kept": kept}, err
+	if err := checkDurable(ctx, acks, t.c.Nodes); err != nil {
+		return nil, err
+	}
+	return loadgen.Metrics{"resume_ms": toMillis(first.Sub(begun)), "writes": float64(len(acks)), "served": served}, nil
 }
 
 // restartNode restarts a killed node on its existing data.
@@ -315,27 +255,24 @@ func (t *threeNodes) restartNode(ctx context.Context, n *proc.Node) error {
 	return t.trackNode(n) // again, now that its address is known
 }
 
-// durableFraction returns the fraction of the acknowledged writes that every node has.
-func durableFraction(ctx context.Context, acks []ack, nodes []*proc.Node) (float64, error) {
+// checkDurable returns an error unless every node has every acknowledged write.
+func checkDurable(ctx context.Context, acks []ack, nodes []*proc.Node) error {
 	apis := make([]proc.API, 0, len(nodes))
 	for _, n := range nodes {
 		apis = append(apis, n.API)
 	}
 	if _, err := proc.EqualChecksums(ctx, apis...); err != nil {
-		return 0, err
+		return err
 	}
-	keptWrites := 0
+
 	ids, err := nodes[0].ClientIDs(ctx)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	for _, a := range acks {
-		if ids[a.id] {
-			keptWrites++
+		if !ids[a.id] {
+			return fmt.Errorf("the acknowledged client %s is lost", a.id)
 		}
 	}
-	if len(acks) == 0 {
-		return 0, errors.New("no write was acknowledged")
-	}
-	return float64(keptWrites) / float64(len(acks)), nil
+	return nil
 }

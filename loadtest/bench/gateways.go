@@ -271,14 +271,10 @@ func (t *threeNodes) streamRevocations(
 }
 
 // streamAt measures how fast revocations reach polling gateways. It sends perSecond revocations a second to
-// nodes[0], and also reports the commit latency of nodes[2], which must be the leader.
+// nodes[0].
 func (t *threeNodes) streamAt(
 	ctx context.Context, nodes []*proc.Node, credentials []proc.GatewayCredential, perSecond float64,
 ) (f loadgen.Metrics, err error) {
-	before, err := scrapeMetrics(ctx, nodes[2]) // the leader
-	if err != nil {
-		return nil, err
-	}
 	fl, err := t.startFleet(ctx, credentials)
 	if err != nil {
 		return nil, err
@@ -300,10 +296,6 @@ func (t *threeNodes) streamAt(
 	if err := fl.awaitSeq(ctx, log.lastSeq()); err != nil {
 		return nil, err
 	}
-	after, err := scrapeMetrics(ctx, nodes[2])
-	if err != nil {
-		return nil, err
-	}
 	if err := fl.stopPollers(); err != nil {
 		return nil, err
 	}
@@ -317,7 +309,6 @@ func (t *threeNodes) streamAt(
 	f["delivery_us"] = f["cpu_us"] / float64(len(credentials))
 	f["reach_p50_ms"] = toMillis(took[len(took)/2])
 	f["reach_p99_ms"] = toMillis(took[len(took)*99/100])
-	f["commit_p99_ms"] = 1000 * quantile(after.bucketsSince(before, "keyraft_raft_commit_seconds"), 0.99)
 	return f, nil
 }
 

@@ -5,40 +5,12 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync"
 	"time"
 )
 
-// line is the network between two regions. It delays data without limiting the bandwidth, and can be cut. It is
-// safe for concurrent use.
+// line is the network to a distant node. It delays data without limiting the bandwidth.
 type line struct {
 	delay time.Duration // one way
-
-	mu       sync.Mutex
-	repaired chan struct{} // of the last cut; nil before the first
-}
-
-// cut holds all data back until repair is called, as TCP does while its packets are lost.
-func (l *line) cut() (repair func()) {
-	repaired := make(chan struct{})
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.repaired = repaired
-	return sync.OnceFunc(func() { close(repaired) })
-}
-
-// awaitArrival waits until data that was sent at the given time has crossed the line, or until ctx ends.
-func (l *line) awaitArrival(ctx context.Context, sent time.Time) {
-	_ = sleepContext(ctx, time.Until(sent.Add(l.delay))) // the caller looks at ctx
-	l.mu.Lock()
-	repaired := l.repaired
-	l.mu.Unlock()
-	if repaired != nil {
-		select {
-		case <-repaired:
-		case <-ctx.Done():
-		}
-	}
 }
 
 // connect passes data between a and b until either ends or ctx does. It closes both.
@@ -77,7 +49,7 @@ func (l *line) carry(ctx context.Context, to, from net.Conn) {
 	}()
 
 	for p := range underWay {
-		if l.awaitArrival(ctx, p.sent); ctx.Err() != nil || p.last {
+		if sleepContext(ctx, time.Until(p.sent.Add(l.delay))) != nil || p.last {
 			return
 		}
 		if _, err := to.Write(p.data); err != nil {
@@ -86,9 +58,8 @@ func (l *line) carry(ctx context.Context, to, from net.Conn) {
 	}
 }
 
-// startProxy passes connections on to target until ctx ends, each over the line that route chooses. If that is nil,
-// the connection is closed. It returns the proxy's address.
-func startProxy(ctx context.Context, target string, route func(net.Conn) *line) (string, error) {
+// startProxy passes connections on to target over the line, until ctx ends. It returns the proxy's address.
+func (l *line) startProxy(ctx context.Context, target string) (string, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -97,10 +68,6 @@ func startProxy(ctx context.Context, target string, route func(net.Conn) *line) 
 
 	forward := func(in net.Conn) {
 		defer func() { _ = in.Close() }()
-		l := route(in)
-		if l == nil {
-			return
-		}
 		if out, err := net.Dial("tcp", target); err == nil {
 			l.connect(ctx, in, out)
 		}

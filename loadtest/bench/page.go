@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"text/template"
-	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 )
@@ -56,14 +55,16 @@ type page struct {
 	ActsCommit string  `json:"acts_commit"`
 }
 
+// point holds the results at one size N of a plot, such as a number of gateways.
+type point struct {
+	N       int             `json:"n"`
+	Figures loadgen.Metrics `json:"figures"`
+}
+
 // measurePage runs the benchmarks that the page shows, saves their results in the -data folder and publishes them.
 func measurePage(ctx context.Context, o options) error {
 	p := page{Machine: loadgen.Machine(), Commit: buildCommit(), Rounds: o.rounds, Small: o.small, Medians: round{}}
-	rows := slices.Clone(pageLoadRows)
-	for _, metric := range peerMetrics(o) {
-		rows = append(rows, metric.needs...)
-	}
-	if err := p.measureRows(ctx, o, rows); err != nil {
+	if err := p.measureRows(ctx, o, slices.Concat(pageLoadRows, rowsOfPeerTable(o))); err != nil {
 		return err
 	}
 	if err := p.measureRows(ctx, o, pageClusterRows); err != nil {
@@ -130,9 +131,7 @@ func (p *page) measureGateways(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	gateways := sweep{name: "gateways", sizes: []int{10, 30, 100, 300, 1000}, begin: s.sweepGateways}
-	c, err := gateways.run(ctx, &s.o, time.Minute)
-	p.Gateways = c.Points
+	p.Gateways, err = s.measureDeliveryByGateways(ctx)
 	return errors.Join(err, s.stop())
 }
 

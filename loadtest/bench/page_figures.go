@@ -165,3 +165,11 @@ func formatGrouped(v float64) string {
 	}
 	return text
 }
+
+// formatShort formats v with three significant digits, or as an integer from 1000 on.
+func formatShort(v float64) string {
+	if v >= 999.5 {
+		return strconv.FormatFloat(v, 'f', 0, 64)
+	}
+	return strconv.FormatFloat(v, 'g', 3, 64)
+}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -140,4 +141,17 @@ func TestPeerTableShowsWhatWasMeasured(t *testing.T) {
 		"|---|---:|---:|---:|---:|",
 		"| ES256 JWT for `private_key_jwt` | **5,000** | not measured | not measured | 250 (20.0×) |",
 	}, strings.Split(f.PeerTable(), "\n"))
+}
+
+// FuzzHeadOf checks that the parsed head is a number that appears in the input.
+func FuzzHeadOf(f *testing.F) {
+	for _, seed := range []string{`{"cluster":"c","epoch":1,"head":42,"items":[]}`, `{"head":}`, `{"head":-1}`, `"head":99999999999999999999`, `"head":`, ``} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		head, err := headOf(body)
+		if err == nil {
+			assert.Regexp(t, `"head":0*`+strconv.FormatUint(head, 10), string(body))
+		}
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -85,7 +84,7 @@ func (s *testbed) measureCommandStart(ctx context.Context) (loadgen.Metrics, err
 	const starts = 10
 	var total time.Duration
 	for range starts {
-		_, cpu, err := s.runProgramOn(ctx, []int{s.serverCore}, s.o.bin, "client", "list", "--help")
+		_, cpu, err := s.runProgram(ctx, s.o.bin, "client", "list", "--help")
 		if err != nil {
 			return nil, err
 		}
@@ -178,7 +177,7 @@ func (s *testbed) prepareFarApply(ctx context.Context) (runner, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s.cleanups = append(s.cleanups, cancel)
 	distance := &line{delay: applyRoundTrip / 2}
-	proxy, err := startProxy(ctx, strings.TrimPrefix(v.ready.URL, "http://"), func(net.Conn) *line { return distance })
+	proxy, err := distance.startProxy(ctx, strings.TrimPrefix(v.ready.URL, "http://"))
 	far := *v
 	far.api.Base = "http://" + proxy
 

@@ -15,22 +15,6 @@ const (
 	loneRefreshRow = "refresh_lone_3voters"
 )
 
-// loginMetrics defines the benchmark metrics for CPU time per authorization code flow and per refresh token
-// rotation. Each is compared with the minimum cost of its HTTP requests, its access token and its ID token.
-func loginMetrics() []metricSpec {
-	row := func(name, limit string, requests float64) metricSpec {
-		bound := func(r round) float64 {
-			return requests*r["bare"]["cpu_us"] + r["sig_es256"]["cpu_us"] + r["sig_rs256"]["cpu_us"]
-		}
-		return costMetric(name, "µs CPU", limit, 0, cpuMetric(name), bound, name, "bare", "sig_es256", "sig_rs256")
-	}
-	return []metricSpec{
-		row("code_login", "2 bare + 2 sig", 2),
-		row("refresh_rotate", "bare + 2 sig", 1),
-		costMetric(loneRefreshRow+"_entries", "log entries", "1.1", 1, rowMetric(loneRefreshRow, "entries"), constantMetric(1.1), loneRefreshRow),
-	}
-}
-
 func (s *testbed) loginSetups() []rowSetup {
 	return []rowSetup{{"code_login", s.prepareLogin("code_login", false)}, {"refresh_rotate", s.prepareLogin("refresh_rotate", true)}}
 }

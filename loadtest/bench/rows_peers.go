@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,14 +12,11 @@ import (
 	"github.com/keyraft/keyraft/loadtest/peers"
 )
 
-// errSkipped marks a benchmark that cannot run on this machine. The run continues without it.
-var errSkipped = errors.New("left out")
-
 // peerWorkload is a kind of request on which other servers are compared, with Keyraft's matching benchmark.
 type peerWorkload struct {
 	workload    peers.Workload
 	title       string
-	suffix      string // of the metric's name
+	suffix      string // of the other server's benchmark
 	row         string
 	manyWriters bool // use writeConnections connections
 }
@@ -43,19 +39,10 @@ func peerRow(p *peers.Peer, c peerWorkload) string {
 	return "peer_" + name + "_" + c.suffix
 }
 
-// peerFloors returns, by metric name, the minimum ratio of another OAuth server's CPU time to Keyraft's.
-func peerFloors() map[string]float64 {
-	return map[string]float64{
-		"peer_oidc_provider_es256": 4, "peer_zitadel_es256": 1.6,
-		"peer_oidc_provider_opaque": 5, "peer_zitadel_opaque": 2,
-		"peer_oidc_provider_introspect": 9, "peer_oidc_provider_rs256": 1.15,
-	}
-}
-
 // forEachWorkload calls do for each server selected by -peers and each workload that it supports.
 func forEachWorkload(o options, do func(*peers.Peer, peerWorkload)) {
 	for _, p := range peers.All() {
-		if o.peers == "none" || p.Name == "keycloak" && o.peers != "all" {
+		if p.Name == "keycloak" && o.peers != "all" {
 			continue
 		}
 		for _, c := range peerWorkloads() {
@@ -68,16 +55,10 @@ func forEachWorkload(o options, do func(*peers.Peer, peerWorkload)) {
 	}
 }
 
-// peerMetrics returns the metrics that compare other servers' CPU time with Keyraft's for the same request.
-func peerMetrics(o options) (out []metricSpec) {
-	forEachWorkload(o, func(p *peers.Peer, c peerWorkload) {
-		name := peerRow(p, c)
-		out = append(out, metricSpec{
-			name: name, unit: "µs CPU", limit: "Keyraft's " + c.row, floor: peerFloors()[name],
-			needs: []string{name, c.row}, value: cpuMetric(name), bound: cpuMetric(c.row),
-		})
-	})
-	return out
+// rowsOfPeerTable returns the benchmarks of the other servers, and Keyraft's for the same requests.
+func rowsOfPeerTable(o options) (rows []string) {
+	forEachWorkload(o, func(p *peers.Peer, c peerWorkload) { rows = append(rows, peerRow(p, c), c.row) })
+	return rows
 }
 
 func (s *testbed) peerSetups() (out []rowSetup) {
@@ -98,7 +79,6 @@ type peerServer struct {
 	*testbed
 	peer     *peers.Peer
 	prepared bool
-	skipErr  error // why it is skipped
 	running  *peers.Running
 }
 
@@ -106,23 +86,15 @@ func (p *peerServer) peerFolders() peers.Folders {
 	return peers.Folders{Source: "loadtest/peers", Cache: filepath.Join(p.o.data, "peers")}
 }
 
-// prepareWorkload installs and starts the server on first use and returns the runner for c. If that fails,
-// the server is skipped, unless KEYRAFT_REQUIRE is "all".
+// prepareWorkload installs and starts the server on first use and returns the runner for c.
 func (p *peerServer) prepareWorkload(ctx context.Context, c peerWorkload) (runner, error) {
-	if p.skipErr != nil {
-		return nil, p.skipErr
-	}
 	if !p.prepared {
-		err := p.installAndStart(ctx)
-		if err != nil && os.Getenv("KEYRAFT_REQUIRE") != "all" && ctx.Err() == nil {
-			p.skipErr = fmt.Errorf("%w: %w", errSkipped, err)
-			return nil, p.skipErr
-		}
-		if err != nil {
+		if err := p.installAndStart(ctx); err != nil {
 			return nil, err
 		}
 		p.prepared = true
 	}
+
 	warm := false
 	return func(ctx context.Context) (loadgen.Metrics, error) {
 		warmup := p.o.warmup

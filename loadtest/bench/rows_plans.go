@@ -4,14 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/keyraft/keyraft/apis/counts"
 	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -19,34 +16,17 @@ import (
 )
 
 const (
-	limitsRow      = "plan_limits"
-	subscribersRow = "plan_subscribers"
-	proxyPlanRow   = "proxy_with_plan"
+	limitsRow    = "plan_limits"
+	proxyPlanRow = "proxy_with_plan"
 
 	planGateways = 5
 )
 
-func planMetrics() []metricSpec {
-	within := func(name, figure string, least, most float64) []metricSpec {
-		value := rowMetric(limitsRow, figure)
-		return []metricSpec{
-			costMetric(name+"_at_most", "× limit", fmt.Sprint(most), 1, value, constantMetric(most), limitsRow),
-			{
-				name: name + "_at_least", unit: "× limit", limit: fmt.Sprint(least), floor: 1, needs: []string{limitsRow},
-				value: value, bound: constantMetric(least),
-			},
-		}
+func planComparisons() (out []comparison) {
+	for _, figure := range []string{"quota_even", "quota_uneven", "rate_even", "rate_uneven"} {
+		out = append(out, comparison{limitsRow + "_" + figure, limitsRow, figure, "× limit"})
 	}
-	all := append(within("plan_quota_even", "quota_even", 0.98, 1.05), within("plan_quota_uneven", "quota_uneven", 0.98, 1.05)...)
-	all = append(all, within("plan_rate_even", "rate_even", 0.9, 1.1)...)
-	all = append(all, within("plan_rate_uneven", "rate_uneven", 0.9, 1.1)...)
-	const plain = "proxy_small_answer"
-	return append(all,
-		costMetric("plan_proxy_cpu", "µs CPU", "without a plan", 1/1.05, cpuMetric(proxyPlanRow), cpuMetric(plain), proxyPlanRow, plain),
-		// More commands than lanes would mean that a subscriber is logged several times.
-		costMetric("plan_log_entries", "in 10 s", "64", 1, rowMetric(subscribersRow, "entries"), constantMetric(64), subscribersRow),
-		// Any meter is below the floor.
-		costMetric("plan_idle_meters", "meters", "none", 1, rowMetric(subscribersRow, "idle_meters"), constantMetric(0.5), subscribersRow))
+	return out
 }
 
 func (s *testbed) planSetups() []rowSetup {
@@ -54,7 +34,6 @@ func (s *testbed) planSetups() []rowSetup {
 	return []rowSetup{
 		{proxyPlanRow, s.prepareMetered},
 		{limitsRow, func(ctx context.Context) (runner, error) { return b.measureLimits, b.startAll(ctx) }},
-		{subscribersRow, b.prepareSubscribers},
 	}
 }
 
@@ -90,9 +69,6 @@ type planBed struct {
 }
 
 func (b *planBed) startAll(ctx context.Context) error {
-	if b.gateways != nil {
-		return nil
-	}
 	if err := b.start(ctx); err != nil {
 		return err
 	}
@@ -212,73 +188,4 @@ func (b *planBed) send(ctx context.Context, o offer) (admitted int, err error) {
 		}
 	}
 	return admitted, nil
-}
-
-// prepareSubscribers creates 10,000 subscriptions. Its row takes two minutes and does not depend on the machine, so it runs only once.
-func (b *planBed) prepareSubscribers(ctx context.Context) (runner, error) {
-	if err := b.startAll(ctx); err != nil {
-		return nil, err
-	}
-	requests := make([]core.Request, 10_000)
-	if b.s.o.small {
-		requests = requests[:100]
-	}
-	var next atomic.Int64
-	var writers sync.WaitGroup
-	errs := make([]error, 32)
-	for w := range errs {
-		writers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(requests)) && errs[w] == nil; i = next.Add(1) - 1 {
-				requests[i], errs[w] = b.subscribe(ctx, "quota")
-			}
-		})
-	}
-	writers.Wait()
-	once := sync.OnceValues(func() (loadgen.Metrics, error) { return b.measureSubscribers(ctx, requests) })
-	return func(context.Context) (loadgen.Metrics, error) { return once() }, errors.Join(errs...)
-}
-
-// measureSubscribers lets every subscriber call each two seconds, counts the commands for that, and then waits until all are idle.
-func (b *planBed) measureSubscribers(ctx context.Context, requests []core.Request) (loadgen.Metrics, error) {
-	last, err := b.subscribe(ctx, "quota")
-	if err = errors.Join(err, b.awaitAdmission(ctx, last)); err != nil {
-		return nil, err
-	}
-	usedUp := b.countMeters() // those of measureLimits stay
-	const periods = 3
-	before, err := b.countLogs(ctx)
-	for began := time.Now(); time.Since(began) < periods*counts.LogEvery && err == nil; {
-		pace := time.After(2 * time.Second)
-		for i := 0; i < len(requests) && err == nil; i++ {
-			_, err = b.gateways[i%len(b.gateways)].Validate(ctx, requests[i])
-		}
-		<-pace
-	}
-	after, errAfter := b.countLogs(ctx)
-	if err = errors.Join(err, errAfter); err != nil {
-		return nil, err
-	}
-	for began := time.Now(); b.countMeters() > usedUp && time.Since(began) < 2*time.Minute && ctx.Err() == nil; {
-		time.Sleep(time.Second)
-	}
-	return loadgen.Metrics{"entries": (after - before) / periods, "idle_meters": float64(max(b.countMeters()-usedUp, 0))}, ctx.Err()
-}
-
-func (b *planBed) countMeters() (n int) {
-	for _, g := range b.gateways {
-		n += g.Status().Counts.Meters
-	}
-	return n
-}
-
-// countLogs returns how often all nodes together have proposed to log counts.
-func (b *planBed) countLogs(ctx context.Context) (n float64, err error) {
-	for _, node := range b.c.Nodes {
-		all, err := scrapeMetrics(ctx, node)
-		if err != nil {
-			return 0, err
-		}
-		n += all[`keyraft_writes_total{kind="RecordCounts"}`]
-	}
-	return n, nil
 }

@@ -17,18 +17,8 @@ const (
 	// besideRS256Row measures the latency of another tenant's requests while a flood asks for RS256 tokens.
 	besideRS256Row  = "beside_rs256_flood"
 	neighbourLogins = 20 // a second
+	neighbourRate   = 50 // other requests a second
 )
-
-func signerMetrics() []metricSpec {
-	beside := func(what string) metricSpec {
-		latency := rowMetric(besideRS256Row, what+"_us")
-		return costMetric(besideRS256Row+"_"+what, "µs", "25 ms", 1, latency, constantMetric(25_000), besideRS256Row)
-	}
-	return []metricSpec{
-		costMetric(inGoRow, "µs CPU", "with OpenSSL", 0, cpuMetric(inGoRow), cpuMetric(rs256Row), inGoRow, rs256Row),
-		beside("token_p99"), beside("revoke_p99"),
-	}
-}
 
 func (s *testbed) prepareRSAInGo(ctx context.Context) (runner, error) {
 	v, err := s.startNode(ctx, "keyraft-in-go", "--keys-signer-program", "/missing")

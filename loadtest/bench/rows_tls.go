@@ -27,24 +27,6 @@ import (
 // does not overload it.
 const handshakesAtOnce = 8
 
-// tlsMetrics returns the metrics for new TLS connections, and for the use of a second core.
-func tlsMetrics() []metricSpec {
-	connection := func(name, limit, bare string) metricSpec {
-		return costMetric(name, "µs CPU", limit, 0, cpuMetric(name), cpuMetric(bare), name, bare)
-	}
-	return []metricSpec{
-		connection("tls_kept", "without TLS", "jwt_client_credentials_es256"),
-		connection("tls_full", "bare handshake", "tls_bare"),
-		connection("tls_resumed", "bare resumption", "tls_bare_resumed"),
-		connection("tls_full_rsa", "bare handshake", "tls_bare_rsa"),
-		connection("tls_resumed_rsa", "full handshake", "tls_full_rsa"),
-		{
-			name: "jwt_two_cores", unit: "x one core", limit: "sig on two cores", needs: []string{"jwt_two_cores"},
-			value: rowMetric("jwt_two_cores", "jwt_gain"), bound: rowMetric("jwt_two_cores", "sig_gain"),
-		},
-	}
-}
-
 func (s *testbed) tlsSetups() []rowSetup {
 	p256 := s.newTLSServers("p256", newP256Key)
 	rsa2048 := s.newTLSServers("rsa", func() (crypto.Signer, error) {
@@ -55,20 +37,15 @@ func (s *testbed) tlsSetups() []rowSetup {
 	})
 	return []rowSetup{
 		{"tls_kept", p256.prepareKept},
-		{"tls_bare", p256.prepareBare(false)},
 		{"tls_full", p256.prepareNode(false)},
-		{"tls_bare_resumed", p256.prepareBare(true)},
 		{"tls_resumed", p256.prepareNode(true)},
-		{"tls_bare_rsa", rsa2048.prepareBare(false)},
 		{"tls_full_rsa", rsa2048.prepareNode(false)},
-		{"tls_resumed_rsa", rsa2048.prepareNode(true)},
-		{"jwt_two_cores", s.prepareTwoCores},
 	}
 }
 
 func newP256Key() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// tlsServers holds a cluster and a bare server that present the same certificate.
+// tlsServers holds a cluster whose nodes present the same certificate.
 type tlsServers struct {
 	s                       *testbed
 	name, certFile, keyFile string
@@ -130,28 +107,6 @@ func (t *tlsServers) issueClientCertificate(name string) (tls.Certificate, error
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
-}
-
-// prepareBare returns the setup of the baseline: Go's handshake and a fixed response.
-func (t *tlsServers) prepareBare(resume bool) func(context.Context) (runner, error) {
-	return func(ctx context.Context) (runner, error) {
-		conf, err := t.trust()
-		if err != nil {
-			return nil, err
-		}
-		name := "ceiling-" + t.name
-		v := t.s.servers[name]
-		if v == nil {
-			if v, err = t.s.start(ctx, name, t.s.o.ceiling, "-cert", t.certFile, "-key", t.keyFile); err != nil {
-				return nil, err
-			}
-		}
-		h := loadgen.Handshakes{Server: v.ready.URL, Path: "/bare", TLS: conf}
-		if resume {
-			h.TicketFrom = h.Server
-		}
-		return func(ctx context.Context) (loadgen.Metrics, error) { return t.s.measureHandshakes(ctx, v, h) }, nil
-	}
 }
 
 func (t *tlsServers) startNodes(ctx context.Context) (err error) {
@@ -221,23 +176,7 @@ func (s *testbed) measureHandshakes(ctx context.Context, v *runningServer, h loa
 	if err != nil {
 		return nil, err
 	}
-	return s.runWorkers(ctx, v, workers)
-}
-
-// prepareTwoCores prepares the benchmark that compares what JWT requests and bare signatures gain from a
-// second core. It needs both cores, so the requests come from inside the server's process.
-func (s *testbed) prepareTwoCores(context.Context) (runner, error) {
-	if !s.pinned {
-		return nil, fmt.Errorf("%w: it needs two cores", errSkipped)
-	}
-	const name = "BenchmarkTwoCores"
-	return func(ctx context.Context) (loadgen.Metrics, error) {
-		out, _, err := s.runProgramOn(ctx, []int{s.serverCore, s.ownCore}, s.o.testBinary("server"),
-			"-test.run", "^$", "-test.bench", "^"+name+"$", "-test.benchtime", (2 * s.o.long).String())
-		if err != nil {
-			return nil, err
-		}
-		reported, _, err := readBenchmark(out, name)
-		return loadgen.Metrics{"rate": reported["jwt/s"], "jwt_gain": reported["jwt-gain"], "sig_gain": reported["sig-gain"]}, err
-	}, nil
+	return resultsOf(loadgen.Run(ctx, loadgen.Load{
+		Ops: loadgen.OpNames("issue"), Workers: workers, Warmup: s.o.warmup, Duration: s.o.long, Server: load{server: v}.serverProcess(),
+	}))
 }

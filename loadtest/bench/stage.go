@@ -5,14 +5,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"sync"
 	"time"
 
@@ -32,9 +30,7 @@ type testbed struct {
 	dir      string // temporary; removed at the end
 	servers  map[string]*runningServer
 	tenant   *largeTenant // nil until a benchmark needs it
-	rows     []loadgen.Row
-	cleanups []func()          // called by stop
-	leftOut  map[string]string // skipped benchmarks and the reasons
+	cleanups []func()     // called by stop
 }
 
 // runningServer is a server process under test.
@@ -85,7 +81,7 @@ func newTestbed(o options) (*testbed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &testbed{coreLayout: layout, o: o, dir: dir, servers: map[string]*runningServer{}, leftOut: map[string]string{}}, nil
+	return &testbed{coreLayout: layout, o: o, dir: dir, servers: map[string]*runningServer{}}, nil
 }
 
 // stop ends the servers and removes their data.
@@ -130,6 +126,12 @@ func (s *testbed) start(ctx context.Context, name, bin string, args ...string) (
 	return v, nil
 }
 
+// startNode starts a single-node cluster in its own data folder, with args as extra flags.
+func (s *testbed) startNode(ctx context.Context, name string, args ...string) (*runningServer, error) {
+	common := []string{"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", filepath.Join(s.dir, name), "--log-level", "warn"}
+	return s.start(ctx, name, s.o.bin, append(common, args...)...)
+}
+
 // defaultNode returns the single-node cluster that most benchmarks share, and starts it on first use.
 func (s *testbed) defaultNode(ctx context.Context) (*runningServer, error) {
 	return s.namedNode(ctx, "keyraft")
@@ -141,16 +143,6 @@ func (s *testbed) namedNode(ctx context.Context, name string) (*runningServer, e
 		return v, nil
 	}
 	return s.startNode(ctx, name)
-}
-
-// startCeiling returns a minimal token server for the token format, and starts it on
-// first use. Its speed is the upper bound against which Keyraft is compared.
-func (s *testbed) startCeiling(ctx context.Context, format string) (*runningServer, error) {
-	name := "ceiling-" + format
-	if v := s.servers[name]; v != nil {
-		return v, nil
-	}
-	return s.start(ctx, name, s.o.ceiling, "-format", format)
 }
 
 // register creates a client with the given metadata on the node.
@@ -217,6 +209,14 @@ func (s *testbed) measureLoad(ctx context.Context, l load) (loadgen.Metrics, err
 	return r.ToMetrics(), nil
 }
 
+// resultsOf returns the results of a load run, or an error if any operation failed.
+func resultsOf(r *loadgen.Result, err error) (loadgen.Metrics, error) {
+	if r, err = requireSuccess(r, err); err != nil {
+		return nil, err
+	}
+	return r.ToMetrics(), nil
+}
+
 // errNothingDone means that no operation failed, but none ended within the time of the measurement.
 var errNothingDone = errors.New("nothing was done")
 
@@ -236,119 +236,25 @@ func requireSuccess(r *loadgen.Result, err error) (*loadgen.Result, error) {
 	return r, nil
 }
 
-// sign measures the cost of one bare signature with alg, on the CPU core reserved for the tested servers.
-func (s *testbed) sign(ctx context.Context, alg string) (loadgen.Metrics, error) {
-	out, err := s.runProgram(ctx, s.o.ceiling, "-sign", "-alg", alg, "-for", (s.o.long / 4).String())
-	if err != nil {
-		return nil, err
-	}
-	var f loadgen.Metrics
-	err = json.Unmarshal(out, &f)
-	return f, err
-}
-
-// runProgram runs a program on the CPU core reserved for the tested servers and returns its output.
-func (s *testbed) runProgram(ctx context.Context, bin string, args ...string) ([]byte, error) {
-	out, _, err := s.runProgramOn(ctx, []int{s.serverCore}, bin, args...)
-	return out, err
-}
-
-// runProgramOn runs a program on the given CPU cores and returns its output and CPU time. The program's
-// temporary files go to the benchmark's data folder.
-func (s *testbed) runProgramOn(ctx context.Context, cores []int, bin string, args ...string) ([]byte, time.Duration, error) {
+// runProgram runs a program on the CPU core that is reserved for the servers, and returns its output and CPU time.
+func (s *testbed) runProgram(ctx context.Context, bin string, args ...string) ([]byte, time.Duration, error) {
 	path, err := filepath.Abs(bin)
 	if err != nil {
 		return nil, 0, err
 	}
-	temp, err := filepath.Abs(s.dir)
-	if err != nil {
-		return nil, 0, err
-	}
+
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Stdout = &out
 	cmd.Stderr = &errs
-	cmd.Env = append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(len(cores)), "TMPDIR="+temp)
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1")
 	if err := cmd.Start(); err != nil {
 		return nil, 0, err
 	}
-	var pinned error
-	if s.pinned {
-		pinned = (&loadgen.Process{PID: cmd.Process.Pid}).Pin(cores...)
-	}
+
+	pinErr := s.pinProcess(cmd.Process.Pid)
 	if err := cmd.Wait(); err != nil {
 		return nil, 0, fmt.Errorf("%s: %w: %s%s", bin, err, errs.String(), out.String())
 	}
-	return out.Bytes(), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), pinned
-}
-
-// prepareGatewayBenchmark returns the setup function for the named Go benchmark in internal/gateway/core. The benchmark runs
-// on the CPU core that is reserved for the servers under test.
-func (s *testbed) prepareGatewayBenchmark(name string) func(context.Context) (runner, error) {
-	return func(context.Context) (runner, error) {
-		return func(ctx context.Context) (loadgen.Metrics, error) {
-			return s.goBenchmark(ctx, []int{s.serverCore}, s.o.long/2, "core", name)
-		}, nil
-	}
-}
-
-// benchmarkLine returns the fields of the named Go benchmark's output line, or nil if there is none.
-func benchmarkLine(out []byte, name string) [][]byte {
-	for line := range bytes.Lines(out) {
-		fields := bytes.Fields(line)
-		if len(fields) >= 4 && (string(fields[0]) == name || bytes.HasPrefix(fields[0], []byte(name+"-"))) {
-			return fields
-		}
-	}
-	return nil
-}
-
-// goBenchmark runs one Go benchmark for the given duration. It reports CPU time, which is more stable than
-// ns/op on a busy machine. It uses the benchmark's cpu-ns/op if present, and otherwise the CPU time of the
-// process.
-func (s *testbed) goBenchmark(
-	ctx context.Context, cores []int, long time.Duration, pkg, name string, args ...string,
-) (loadgen.Metrics, error) {
-	args = append([]string{"-test.run", "^$", "-test.bench", "^" + name + "$", "-test.benchtime", long.String()}, args...)
-	out, used, err := s.runProgramOn(ctx, cores, s.o.testBinary(pkg), args...)
-	if err != nil {
-		return nil, err
-	}
-	reported, times, err := readBenchmark(out, name)
-	if err != nil {
-		return nil, err
-	}
-	f := loadgen.Metrics{"cpu_us": float64(used) / float64(time.Microsecond) / times}
-	if ns, ok := reported["cpu-ns/op"]; ok {
-		f["cpu_us"] = ns / 1000
-	}
-	figureByUnit := map[string]string{
-		"B/revocation": "each_bytes", "p50-us": "p50_us", "p99-us": "p99_us", "rss-bytes": "rss_bytes",
-	}
-	for unit, figure := range figureByUnit {
-		if v, ok := reported[unit]; ok {
-			f[figure] = v
-		}
-	}
-	return f, nil
-}
-
-// readBenchmark parses a line such as "BenchmarkX 123 456 ns/op 7 B/op". It returns the values by unit and
-// the iteration count.
-func readBenchmark(out []byte, name string) (reported map[string]float64, times float64, err error) {
-	fields := benchmarkLine(out, name)
-	if fields == nil {
-		return nil, 0, fmt.Errorf("%s printed no result", name)
-	}
-	n, err := strconv.ParseUint(string(fields[1]), 10, 62)
-	if err != nil || n == 0 {
-		return nil, 0, fmt.Errorf("%s: %q is not an iteration count", name, fields[1])
-	}
-	reported = map[string]float64{}
-	for i := 2; i+1 < len(fields); i += 2 {
-		if reported[string(fields[i+1])], err = strconv.ParseFloat(string(fields[i]), 64); err != nil {
-			return nil, 0, fmt.Errorf("%s: %q is not a number of %s", name, fields[i], fields[i+1])
-		}
-	}
-	return reported, float64(n), nil
+	return out.Bytes(), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), pinErr
 }

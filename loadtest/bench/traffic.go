@@ -17,20 +17,13 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// es256Row measures one ES256 token for a client with a secret. It is the yardstick for other requests.
+// es256Row measures one ES256 token for a client with a secret.
 const es256Row = "jwt_client_credentials_es256"
 
 // trafficSetups returns the benchmarks of the requests that production sends besides those of one client with
 // a secret. They use only the public API, so they also run with the base build.
 func (s *testbed) trafficSetups() []rowSetup {
 	return slices.Concat(s.tokenSetups(), s.proxySetups(), s.holdingSetups(), s.listSetups(), s.actSetups())
-}
-
-func trafficMetrics() (out []metricSpec) {
-	for _, name := range rowNames(new(testbed).trafficSetups()) {
-		out = append(out, costMetric(name, "µs CPU", "ES256 token by secret", 0, cpuMetric(name), cpuMetric(es256Row), name, es256Row))
-	}
-	return out
 }
 
 func rowNames(setups []rowSetup) (names []string) {

@@ -95,7 +95,7 @@ var libraryOwners = map[string][]string{
 	"github.com/hashicorp/memberlist":  {"internal/net/gossip"},
 	"github.com/valyala/fasthttp": {"httpapi", "httpapi/access", "httpapi/wso2", "httpapi/devapi", "httpapi/oauthapi",
 		"httpapi/adminapi", "httpapi/gatewayapi", "httpapi/opsapi", "httpapi/pages", "httpapi/portal",
-		"httpapi/signalapi", "httpapi/scimapi", "gatewayserver", "internal/loadgen", "loadtest/ceiling"},
+		"httpapi/signalapi", "httpapi/scimapi", "gatewayserver", "internal/loadgen"},
 	"github.com/maypok86/otter":    {"internal/limit/bounded"},
 	"github.com/spf13/cobra":       {"cmd/keyraft/internal/cli"},
 	"github.com/ebitengine/purego": {"internal/crypto/signers/native"},

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -23,6 +26,7 @@ import (
 
 const (
 	costConnections = 16
+	costTokens      = 100 // different tokens in the load
 	callsPerRound   = 4000
 )
 
@@ -138,9 +142,21 @@ func TestMeasureProxyCost(t *testing.T) {
 	fmt.Printf("\n%s, median of %d rounds\n", loadgen.Machine(), rounds)
 }
 
+// open prepares the page's files and starts an API that does no work.
+func (m guardedProxy) open(t *testing.T) *guide {
+	g := openGuide(t, m.page, proxyPort, apiPort, extAuthzPort, grpcPort)
+	g.result.checks = []string{"cost"}
+
+	listener, err := net.Listen("tcp", g.addr(apiPort))
+	require.NoError(t, err)
+	t.Cleanup(func() { listener.Close() })
+	go fasthttp.Serve(listener, func(*fasthttp.RequestCtx) {})
+	return g
+}
+
 // prepare starts the proxy, and returns a function that measures the CPU time of a call, in microseconds.
 func (m guardedProxy) prepare(t *testing.T) func() float64 {
-	p := &proxyGuide{guide: measuredProxy{page: m.page, install: func(*guide) {}}.open(t), fronts: []int{proxyPort}}
+	p := &proxyGuide{guide: m.open(t), fronts: []int{proxyPort}}
 	p.startKeyraft()
 	p.run("Set up Keyraft")
 	programs := m.start(p)
@@ -148,7 +164,7 @@ func (m guardedProxy) prepare(t *testing.T) func() float64 {
 
 	client := proc.Client{ID: "shop", Secret: strings.TrimSpace(p.readFile("shop.secret"))}
 	var requests []loadgen.Request
-	for range latencyTokens {
+	for range costTokens {
 		token, err := p.admin.IssueToken(t.Context(), client, "read")
 		require.NoError(t, err)
 		testwait.Within(t, patience, "the token passes", func() bool {
@@ -158,7 +174,7 @@ func (m guardedProxy) prepare(t *testing.T) func() float64 {
 		requests = append(requests, loadgen.Request{Path: "/orders/5", Header: header, Check: func([]byte) bool { return true }})
 	}
 
-	nextRequest := func(n uint64) loadgen.Request { return requests[n%latencyTokens] }
+	nextRequest := func(n uint64) loadgen.Request { return requests[n%costTokens] }
 	script := loadgen.Script{Server: "http://" + p.addr(proxyPort), Request: nextRequest}
 
 	readCPU := func() (microseconds float64) {
@@ -192,4 +208,9 @@ func sendRound(t *testing.T, script loadgen.Script) {
 		})
 	}
 	wg.Wait()
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }

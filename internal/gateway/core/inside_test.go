@@ -249,36 +249,6 @@ func BenchmarkValidateUncached(b *testing.B) {
 	end(1)
 }
 
-func BenchmarkRawVerify(b *testing.B) {
-	_, key := newSyncedGateway(b, nil)
-	token := mintToken(b, key, 1)
-	sum := sha256.Sum256([]byte(token))
-	sig, err := ecdsa.SignASN1(rand.Reader, key, sum[:])
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.ReportAllocs()
-	end := gobench.MeasureCPU(b)
-	for b.Loop() {
-		if !ecdsa.VerifyASN1(&key.PublicKey, sum[:], sig) {
-			b.Fatal("refused")
-		}
-	}
-	end(1)
-}
-
-func BenchmarkTokenHash(b *testing.B) {
-	g, key := newSyncedGateway(b, nil)
-	token := []byte(mintToken(b, key, 1))
-	b.SetBytes(int64(len(token)))
-	b.ReportAllocs()
-	end := gobench.MeasureCPU(b)
-	for b.Loop() {
-		g.cache.hash.hashBytes(token)
-	}
-	end(1)
-}
-
 // TestAgeCountsFromTheRequest checks that a response that was in flight while the machine slept does not
 // count as fresh.
 func TestAgeCountsFromTheRequest(t *testing.T) {

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"context"
 	"crypto/ecdsa"
 	"fmt"
 	"log/slog"
@@ -108,30 +107,6 @@ func TestALatePollDoesNotTakeAwayKeysThatWereFetched(t *testing.T) {
 		assert.Equal(t, want, found, "the key is known after event %d, which lacks it", seq)
 	}
 }
-
-func benchmarkManagers(b *testing.B, managers, apis int) {
-	g, key, r := newLargeGateway(b, managers, apis)
-	tokens := make([]string, 64)
-	for i := range tokens {
-		tokens[i] = mintToken(b, key, i)
-	}
-	ctx, n := context.Background(), 0
-	b.ReportAllocs()
-	end := gobench.MeasureCPU(b)
-	for b.Loop() {
-		r.Token = tokens[n%64]
-		if _, err := g.Validate(ctx, r); err != nil {
-			b.Fatal(err)
-		}
-		n++
-	}
-	end(1)
-}
-
-// BenchmarkValidateOneKeyManager measures an API request, including operation scopes, with one key manager and
-// one API. The next benchmark uses 100 key managers, and 100,000 APIs and subscriptions.
-func BenchmarkValidateOneKeyManager(b *testing.B)      { benchmarkManagers(b, 1, 1) }
-func BenchmarkValidateHundredKeyManagers(b *testing.B) { benchmarkManagers(b, 100, 100_000) }
 
 // BenchmarkValidateForeignUncached measures the first check of another server's JWT.
 func BenchmarkValidateForeignUncached(b *testing.B) {

@@ -190,18 +190,6 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
-// BenchmarkRevocationBytes reports the heap bytes per revocation in a set of one million.
-func BenchmarkRevocationBytes(b *testing.B) {
-	each := 0.0
-	for b.Loop() {
-		before := heapBytes()
-		set, _ := newMillionRevset()
-		each = float64(heapBytes()-before) / float64(set.len())
-		runtime.KeepAlive(set)
-	}
-	b.ReportMetric(each, "B/revocation")
-}
-
 func newMillionRevset() (*revset, []digest) {
 	set, ids := newRevset(), make([]digest, 1_000_000)
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -37,26 +37,3 @@ func TestLineCarriesManyPacketsInOneRoundTrip(t *testing.T) {
 		assert.Equal(t, 2*time.Second, timeEcho(t, &line{delay: time.Second}))
 	})
 }
-
-func TestCutLineHoldsDataBackUntilItIsRepaired(t *testing.T) {
-	faketime.RunInProcess(t, func(t *testing.T) {
-		l := &line{delay: time.Second}
-		time.AfterFunc(time.Minute, l.cut())
-		assert.Equal(t, time.Minute+time.Second, timeEcho(t, l))
-	})
-}
-
-func TestLagIsTheTimeSinceTheLeaderWasAsFar(t *testing.T) {
-	t.Parallel()
-	lagOf := func(far ...float64) time.Duration {
-		var samples []progress
-		for i, index := range far {
-			samples = append(samples, progress{time.Unix(int64(i), 0), float64(1000 * (i + 1)), index})
-		}
-		return longestLag(samples)
-	}
-	assert.Zero(t, lagOf(1000, 2000, 3000), "level")
-	assert.Equal(t, 250*time.Millisecond, lagOf(1000, 1750, 2750), "a steady distance")
-	assert.Equal(t, 1500*time.Millisecond, lagOf(1000, 1250, 1500, 4000), "behind for a while")
-	assert.Equal(t, 2*time.Second, lagOf(1, 1, 1), "stuck")
-}

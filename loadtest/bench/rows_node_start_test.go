@@ -20,36 +20,6 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestMemoryLimitScalesWithClients checks that the memory limit scales down with the number of clients.
-func TestMemoryLimitScalesWithClients(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		small bool
-		bound float64
-		limit string
-	}{{false, 400, "400 MiB"}, {true, 20, "20 MiB"}} {
-		for _, f := range memoryMetrics(options{small: tt.small}) {
-			if f.name != "rss_1m_clients" {
-				continue
-			}
-			r := round{"node_idle": {"rss_mib": 30}, "node_crowded": {"rss_mib": 40}}
-			assert.Equal(t, tt.bound, f.bound(r), "small %v", tt.small)
-			assert.Equal(t, tt.limit, f.limit, "small %v", tt.small)
-			assert.EqualValues(t, 10, f.value(r), "small %v", tt.small)
-			assert.Equal(t, tt.bound/10, f.ratio(f.value(r), f.bound(r)), "small %v", tt.small)
-		}
-	}
-}
-
-// TestZeroCostMeetsEveryLimit checks that a value of zero meets every limit, including a limit of zero.
-func TestZeroCostMeetsEveryLimit(t *testing.T) {
-	t.Parallel()
-	f := metricSpec{less: true}
-	for allocs, want := range map[float64]float64{0: 1, 2: 0} {
-		assert.Equal(t, want, f.ratio(allocs, 0), "%v allocations", allocs)
-	}
-}
-
 // TestMedianOfEvenCountIsTheSlowerSample checks that the median of an even number of samples is the slower of the middle two.
 func TestMedianOfEvenCountIsTheSlowerSample(t *testing.T) {
 	t.Parallel()
