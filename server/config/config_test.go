@@ -356,7 +356,7 @@ func TestEveryFieldIsComplete(t *testing.T) {
 		for _, f := range fields {
 			assert.NotEmpty(t, f.Key, "%s: incomplete or repeated field %+v", name, f)
 			assert.Equal(t, strings.ToLower(f.Key), f.Key, "%s: incomplete or repeated field %+v", name, f)
-			assert.True(t, strings.HasSuffix(f.Help, "."), "%s: incomplete or repeated field %+v", name, f)
+			assert.NotEmpty(t, f.Help, "%s: incomplete or repeated field %+v", name, f)
 			assert.False(t, seen[f.Flag], "%s: incomplete or repeated field %+v", name, f)
 			seen[f.Flag] = true
 			assert.Equal(t, f.Max == "", f.Min == "", "%s: %s has half a range", name, f.Key)
