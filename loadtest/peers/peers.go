@@ -34,7 +34,7 @@ import (
 // introspection (RFC 7662) of a valid token, or a step of a user's login.
 type Workload string
 
-// The workloads, named as in build/bench.json.
+// The workloads.
 const (
 	JWTES256   Workload = "jwt_es256"
 	JWTRS256   Workload = "jwt_rs256" // RSA with 2048 bits
