@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testtypes"
 )
 
 // A mutant puts a fault back that the server once had. In its new text, FAULT stands for a condition that is true
@@ -65,7 +66,13 @@ func mutate(t *testing.T) map[string]string {
 	return sources
 }
 
-func TestMutantsFitTheSources(t *testing.T) { mutate(t) }
+func TestMutantsApplyAndCompile(t *testing.T) {
+	overlay := map[string]string{}
+	for file, text := range mutate(t) {
+		overlay["../../"+file] = text
+	}
+	require.NoError(t, testtypes.Check(overlay))
+}
 
 var (
 	failedSeed = regexp.MustCompile(`-rapid\.seed=(\d+)`)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/test/sim/seed"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testtypes"
 )
 
 func checkSyntax(t *testing.T, o overlay) {
@@ -24,13 +25,13 @@ func checkSyntax(t *testing.T, o overlay) {
 	}
 }
 
-// TestMutantsStillApply fails when a change of the product moves the place of a mutant.
+// TestMutantsApplyAndCompile fails when a change of the product moves the place of a mutant, or a name that it uses.
 // Adapt the mutant, and run `make mutants`.
-func TestMutantsStillApply(t *testing.T) {
+func TestMutantsApplyAndCompile(t *testing.T) {
 	o := overlay{}
 	root := "../../.."
 	require.NoError(t, o.addMutants(root))
-	checkSyntax(t, o)
+	require.NoError(t, testtypes.Check(o))
 	for _, m := range listMutants() {
 		assert.Contains(t, m.edit.new, "DEFECT", "mutant %s would always be on", m.name)
 	}
