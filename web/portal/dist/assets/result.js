@@ -1,1 +1,1 @@
-import{Xr as e,ii as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>n.useEffect(()=>()=>e.reset(),[JSON.stringify(t)]);export{r as t};
+import{Xr as e,ii as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>{let r=n.useEffectEvent(()=>e.reset()),i=JSON.stringify(t);n.useEffect(()=>()=>r(),[i])};export{r as t};

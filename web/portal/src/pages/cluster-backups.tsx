@@ -1,5 +1,5 @@
 import { Alert, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { Problem, saveLarge, send, stamp } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -17,9 +17,15 @@ type Restored = components['schemas']['Restored']
 /** LastBackup counts the stored backups, and the downloads that the nodes still remember. */
 export const LastBackup = ({ stored = 0, all }: { stored?: number; all: Backup[] }) => {
   const t = useText()
+  const [now, setNow] = useState(Date.now)
+  useEffect(() => {
+    const timer = setInterval(() => setNow(Date.now()), 1000)
+    return () => clearInterval(timer)
+  }, [])
+
   const at = Math.max(stored, ...all.filter((b) => b.kind === 'save' && b.state === 'done').map((b) => b.began_at))
   if (!at) return <Figure name={t('cluster.backup_age')} value={t('cluster.none')} tone="yellow" />
-  const age = span(t, Math.max(1000, Date.now() - at * 1000))
+  const age = span(t, Math.max(1000, now - at * 1000))
   return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, at)} />
 }
 

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
+import type { components } from '../api/schema'
 import { useAct, type Sure } from '../parts/act'
 import { Once } from '../parts/dialog'
 import { Failure } from '../parts/failure'
@@ -163,9 +164,7 @@ export const OneUser = ({ id }: { id: string }) => {
   )
 }
 
-const read = (id: string) => call('get', '/admin/v1/users/{id}', { path: { id } })
-
-const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>> }) => {
+const Profile = ({ id, now }: { id: string; now: components['schemas']['User'] }) => {
   const t = useText()
   const form = useEdit(now, (now) => ({
     name: now.name ?? '',

@@ -49,7 +49,11 @@ export const Listing = <T,>({
   const query = useSearch()
   const given = (search && new URLSearchParams(query).get('search')) ?? ''
   const [typed, setTyped] = useState(given)
-  useEffect(() => setTyped(given), [given])
+  const [lastGiven, setLastGiven] = useState(given)
+  if (given !== lastGiven) {
+    setLastGiven(given)
+    setTyped(given)
+  }
   const [wanted] = useDebouncedValue(typed.trim(), 250)
   const list = useInfiniteQuery({
     queryKey: wanted ? [...of, 'search', wanted] : of,

@@ -71,6 +71,7 @@ export const FormFailure = ({ error }: { error?: unknown }) => {
   // Only the page can tell, since a field may be left out, or be on another tab.
   const box = useRef<HTMLDivElement>(null)
   const [isAtField, setAtField] = useState(false)
+  // eslint-disable-next-line react-hooks/exhaustive-deps -- any render can show or hide the field, and an unchanged answer causes none
   useLayoutEffect(() => {
     const messages = (shown && box.current?.closest('form')?.querySelectorAll('[class*=-error], [role=alert]')) || []
     setAtField([...(messages as Element[])].some((m) => !box.current!.contains(m) && m.textContent === explain(shown)))
