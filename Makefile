@@ -135,9 +135,13 @@ model: ## search for MINUTES for a receipt that is not true
 model-mutants: ## put old faults back, one at a time, and check that the search finds each
 	KEYRAFT_SUITE=model-mutants $(GO) test -vet=off -count=1 -timeout 60m -v -run '^TestSearchFindsOldFaults$$' ./test/model
 
-lint: ## run golangci-lint, which includes go vet
-	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+lint: bin/golangci-lint ## run the linters of all languages, and go vet (needs Node.js, Python and shellcheck)
+	tools/lint/run.sh
 	bin/golangci-lint run ./...
+
+.PHONY: bin/golangci-lint
+bin/golangci-lint:
+	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 .PHONY: vulncheck
 vulncheck: ## list the known vulnerabilities of dependencies that our code reaches; asks vuln.go.dev

@@ -10,17 +10,17 @@ updates:
 
   # The built portal is committed, so run "make portal" on these pull requests.
   - package-ecosystem: npm
-    directories: [/web/portal, /sdk/node]
+    directories: [/web/portal, /sdk/node, /tools/lint]
     schedule: {interval: monthly}
     groups:
       npm: {update-types: [minor, patch]}
 
   - package-ecosystem: maven
-    directory: /sdk/java
+    directories: [/sdk/java, /tools/lint]
     schedule: {interval: monthly}
 
   - package-ecosystem: pip
-    directories: [/sdk/python, /tools/docs]
+    directories: [/sdk/python, /tools/docs, /tools/lint]
     schedule: {interval: monthly}
 
   - package-ecosystem: github-actions

@@ -47,13 +47,6 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           suites: ${{ matrix.suite }}
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 25
-      - uses: stCarolas/setup-maven@v5
-        with:
-          maven-version: 3.10.3
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

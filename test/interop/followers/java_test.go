@@ -123,7 +123,7 @@ func TestKafkaWithDelegationTokensLingersWithoutBound(t *testing.T) {
 }
 
 func TestJavaLibraryPassesItsOwnTests(t *testing.T) {
-	testsuite.Join(t, "followers")
+	testsuite.Join(t, "libraries")
 	runMavenTests(t, "-DargLine="+testjava.QuickJVM)
 }
 

@@ -24,14 +24,21 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
+const checkTypes = "npx tsc --noEmit --strict --checkJs --module nodenext --types node"
+
 func TestNodeLibraryPassesItsTestsAndTypes(t *testing.T) {
-	testsuite.Join(t, "followers")
+	testsuite.Join(t, "libraries")
 	npm.run(t, `cd "$SDK" && npm test`)
-	npm.run(t, `npx tsc --noEmit --strict --checkJs --skipLibCheck --module nodenext --types node service.mjs "$SDK"/src/*.js`)
+	npm.run(t, checkTypes+` "$SDK"/index.js "$SDK"/index.d.ts "$SDK"/src/*.js`)
+}
+
+func TestNodeLibraryTypesFitTheFrameworks(t *testing.T) {
+	testsuite.Join(t, "followers")
+	npm.run(t, checkTypes+" --skipLibCheck service.mjs")
 }
 
 func TestPythonLibraryPassesItsTestsAndTypes(t *testing.T) {
-	testsuite.Join(t, "followers")
+	testsuite.Join(t, "libraries")
 	pip.run(t, `bin/pytest -p no:cacheprovider "$SDK"`)
 	pip.run(t, `bin/mypy --strict "$SDK/src"`)
 }

@@ -10,7 +10,8 @@ trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \n' >out/seal.key
 head -c 32 /dev/urandom | base64 | tr '+/' '-_' | tr -d '=' >admin.token
 chmod 600 out/seal.key admin.token
-export KEYRAFT_TOKEN=$(cat admin.token) KEYRAFT_ADDR
+KEYRAFT_TOKEN=$(cat admin.token)
+export KEYRAFT_TOKEN KEYRAFT_ADDR
 
 keyraft() { "$program" "$@" --yes >/dev/null </dev/null; }
 admin() { curl -fsS -H "Authorization: Bearer $KEYRAFT_TOKEN" "$KEYRAFT_ADDR/admin/v1/$1" "${@:2}"; }
