@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -43,11 +44,7 @@ func (s step) publishAssignedScope(tenant, scope string) (seq uint64) {
 func (s step) withdrawChosenScopes(api *state.API) {
 	for _, holder := range s.HoldersOf(api.GetTenant(), api.GetName()) {
 		old := s.Subscription(api.GetTenant(), api.GetName(), holder)
-		chosen := old.GetGranted().GetScopes()
-		if kept := without(chosen, api.GetAssignedScopes()); old.RestsOnRule() && len(kept) < len(chosen) {
-			next := cloneOf(old)
-			next.Asked = old.GetGranted().With(api, old.GetAsked())
-			next.Granted.Scopes = kept
+		if next := cloneOf(old); subscriptions.WithdrawChosenScopes(api, next) {
 			s.storeSubscription(old, next)
 		}
 	}

@@ -140,33 +140,6 @@ func (s step) setIssuer(c *command.SetIssuer) command.Result {
 	return command.Result{}
 }
 
-// putClusterKey adds or updates one version of a cryptographic key that all nodes share.
-func (s step) putClusterKey(c *command.PutClusterKey) command.Result {
-	k := c.GetKey()
-	if k.GetName() == "" || k.GetVersion() == 0 || !fitsKey(k.GetName()) {
-		return reject(command.Invalid)
-	}
-	exists := false
-	for _, old := range s.ClusterKeys(k.GetName()) {
-		if old.GetVersion() != k.GetVersion() {
-			continue
-		}
-		exists = true
-		if !c.GetNewVersion() && !bytes.Equal(old.GetPublicPart(), k.GetPublicPart()) {
-			return reject(command.Conflict) // the key of a version is fixed; only its status changes
-		}
-		k.Sealed = old.GetSealed() // it may have been resealed since the caller read it
-	}
-	if c.GetNewVersion() == exists {
-		if exists {
-			return reject(command.Exists)
-		}
-		return reject(command.NotFound)
-	}
-	s.PutClusterKey(k)
-	return command.Result{Generation: s.index}
-}
-
 func (s step) putJoinToken(c *command.PutJoinToken) command.Result {
 	if len(c.GetHash()) != 32 || c.GetToken() == nil {
 		return reject(command.Invalid)
@@ -283,52 +256,6 @@ func (s step) removeNode(c *command.RemoveNode) command.Result {
 	return command.Result{Generation: s.index}
 }
 
-func (s step) putGateway(c *command.PutGateway) command.Result {
-	g := c.GetGateway()
-	if g.GetId() == "" || !fitsKey(g.GetId()) || len(g.GetCredential()) != 32 {
-		return reject(command.Invalid)
-	}
-	old := s.Gateway(g.GetId())
-	if c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration() {
-		return reject(command.Stale)
-	}
-	if other := s.GatewayByCredential([32]byte(g.GetCredential())); other != nil && other.GetId() != g.GetId() {
-		return reject(command.Conflict)
-	}
-	g.Generation = s.index
-	s.PutGateway(old, g)
-	return command.Result{Generation: s.index}
-}
-
-func (s step) deleteGateway(c *command.DeleteGateway) command.Result {
-	if !fitsKey(c.GetId()) {
-		return reject(command.Invalid)
-	}
-	g := s.Gateway(c.GetId())
-	if g == nil {
-		return reject(command.NotFound)
-	}
-	s.DeleteGateway(g)
-	return command.Result{}
-}
-
-func (s step) putAdminToken(c *command.PutAdminToken) command.Result {
-	if len(c.GetHash()) != 32 || c.GetToken().GetId() == "" {
-		return reject(command.Invalid)
-	}
-	have := 0
-	s.AdminTokens(func(_ [32]byte, t *state.AdminToken) {
-		if t.GetTenant() == "" {
-			have++
-		}
-	})
-	if have >= maxTenantTokens {
-		return reject(command.NotReady)
-	}
-	s.PutAdminToken([32]byte(c.GetHash()), c.GetToken())
-	return command.Result{}
-}
-
 // recordBackup notes a stored backup. An older one replaces the newest only if that lies in the future, as it
 // does after the clock was set back.
 func (s step) recordBackup(c *command.RecordBackup) command.Result {
@@ -346,13 +273,4 @@ func (s step) recordBackup(c *command.RecordBackup) command.Result {
 	}
 	s.PutCluster(next)
 	return command.Result{}
-}
-
-// expireLimit limits the rows that one Expire command processes, so that it does not stall Apply.
-const expireLimit = 4096
-
-func (s step) expireRows(c *command.Expire) command.Result {
-	limit := int(min(c.GetLimit(), expireLimit))
-	n := s.DeleteExpired(min(c.GetUpTo(), s.now), limit)
-	return command.Result{Generation: uint64(n)}
 }

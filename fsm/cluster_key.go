@@ -107,3 +107,30 @@ func (s step) resealKeys(c *command.ResealKeys) command.Result {
 	}
 	return command.Result{}
 }
+
+// putClusterKey adds or updates one version of a cryptographic key that all nodes share.
+func (s step) putClusterKey(c *command.PutClusterKey) command.Result {
+	k := c.GetKey()
+	if k.GetName() == "" || k.GetVersion() == 0 || !fitsKey(k.GetName()) {
+		return reject(command.Invalid)
+	}
+	exists := false
+	for _, old := range s.ClusterKeys(k.GetName()) {
+		if old.GetVersion() != k.GetVersion() {
+			continue
+		}
+		exists = true
+		if !c.GetNewVersion() && !bytes.Equal(old.GetPublicPart(), k.GetPublicPart()) {
+			return reject(command.Conflict) // the key of a version is fixed; only its status changes
+		}
+		k.Sealed = old.GetSealed() // it may have been resealed since the caller read it
+	}
+	if c.GetNewVersion() == exists {
+		if exists {
+			return reject(command.Exists)
+		}
+		return reject(command.NotFound)
+	}
+	s.PutClusterKey(k)
+	return command.Result{Generation: s.index}
+}

@@ -177,31 +177,6 @@ func TestAJoinThatACARotationOvertakesIsRefused(t *testing.T) {
 	n.must(join)
 }
 
-func TestJoinTokensEndWithAnOperatorsToken(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	for _, id := range []string{"stays", "stolen"} {
-		n.must(&command.PutAdminToken{Hash: digest(id), Token: &state.AdminToken{Id: id}})
-	}
-	n.must(&command.PutJoinToken{Hash: digest("token"), Token: &state.JoinToken{ExpiresAt: t0 + 600_000}})
-	n.must(&command.DeleteTenantToken{Id: "stolen"})
-	n.mustReject(&command.Join{Hash: digest("token"), CaVersion: 1, Node: &state.Node{Id: "n2", PublicKey: digest("key")}}, command.NotFound)
-}
-
-func TestAnEndedCallerMakesNoToken(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	n.must(&command.PutAdminToken{Hash: digest("stays"), Token: &state.AdminToken{Id: "stays"}})
-	refuse := func(c command.Command) { n.mustReject(c, command.Stale) }
-	for caller, expect := range map[string]func(command.Command){"stays": func(c command.Command) { n.must(c) }, "deleted": refuse} {
-		maker := &state.CallerToken{AdminToken: digest(caller)}
-		expect(&command.PutJoinToken{Hash: digest(caller), Token: &state.JoinToken{ExpiresAt: t0 + 600_000, Maker: maker}})
-		put := withAuditRow(`{"actor":"a"}`, &command.PutAdminToken{Hash: digest("by " + caller), Token: &state.AdminToken{Id: "by-" + caller}})
-		put.Caller = maker
-		expect(put)
-	}
-}
-
 func TestAClientThatLosesTheClustersScopeLosesItsTokens(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -113,3 +113,32 @@ const HeadMargin = 1 << 20
 func (s step) skipLostEvents(known uint64) {
 	s.SkipTo(max(known+HeadMargin, uint64(s.now/1000)*HeadMargin))
 }
+
+func (s step) putGateway(c *command.PutGateway) command.Result {
+	g := c.GetGateway()
+	if g.GetId() == "" || !fitsKey(g.GetId()) || len(g.GetCredential()) != 32 {
+		return reject(command.Invalid)
+	}
+	old := s.Gateway(g.GetId())
+	if c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration() {
+		return reject(command.Stale)
+	}
+	if other := s.GatewayByCredential([32]byte(g.GetCredential())); other != nil && other.GetId() != g.GetId() {
+		return reject(command.Conflict)
+	}
+	g.Generation = s.index
+	s.PutGateway(old, g)
+	return command.Result{Generation: s.index}
+}
+
+func (s step) deleteGateway(c *command.DeleteGateway) command.Result {
+	if !fitsKey(c.GetId()) {
+		return reject(command.Invalid)
+	}
+	g := s.Gateway(c.GetId())
+	if g == nil {
+		return reject(command.NotFound)
+	}
+	s.DeleteGateway(g)
+	return command.Result{}
+}

@@ -90,3 +90,18 @@ func (s step) rolesExist(tenant string, names []string) bool {
 	}
 	return true
 }
+
+// deleteRecord handles a command that deletes one record of a tenant and has no other effect. A nonzero
+// expect must match the record's current version (its generation).
+func deleteRecord[R interface{ GetGeneration() uint64 }](tenant, name string, expect uint64,
+	get func(tenant, name string) R, remove func(tenant, name string)) command.Result {
+	if !fitsKey(tenant, name) {
+		return reject(command.Invalid)
+	}
+	old := get(tenant, name)
+	if r := checkRemovable(expect, old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	remove(tenant, name)
+	return command.Result{}
+}

@@ -210,23 +210,3 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 		s.PutUser(old, next)
 	}
 }
-
-// deleteGroup removes a group. Its applications and its members leave it, or they would belong to the next group with this name.
-func (s step) deleteGroup(c *command.DeleteGroup) command.Result {
-	if !fitsKey(c.GetTenant(), c.GetName()) {
-		return reject(command.Invalid)
-	}
-	old := s.Group(c.GetTenant(), c.GetName())
-	r := deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
-	if r.Reject != command.Accepted {
-		return r
-	}
-	s.noteDeletion(c.GetTenant(), state.RefGroup, c.GetName(), &state.Deletion{})
-	s.unshareWithGroup(c.GetTenant(), c.GetName())
-	s.releaseGroup(c.GetTenant(), c.GetName())
-	if old.GetScim() == nil {
-		return r
-	}
-	s.moveMembers(&state.GroupChange{Tenant: c.GetTenant(), Name: c.GetName(), Source: old.GetScim().GetSource()})
-	return r
-}

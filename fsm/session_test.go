@@ -27,10 +27,6 @@ func joinSession(id, entity string) *command.JoinSession {
 	}
 }
 
-func testConsent(scopes ...string) *state.Consent {
-	return &state.Consent{Tenant: "default", User: "u1", ClientId: "app", Scopes: scopes}
-}
-
 // newNodeWithUser returns a node with the client "app" and the user "u1", and the user's generation.
 func newNodeWithUser(t *testing.T) (*testNode, uint64) {
 	t.Helper()
@@ -204,29 +200,6 @@ func TestSessionsExpire(t *testing.T) {
 	for _, row := range []string{"session ", "session by user ", "client of session "} {
 		assert.NotContains(t, n.dump(), "\n"+row, "a row is left: %s", row)
 	}
-}
-
-// TestAConsentThatIsTakenBack checks that revoking a consent revokes only that user's refresh families for
-// that client.
-func TestAConsentThatIsTakenBack(t *testing.T) {
-	t.Parallel()
-	n, _ := newNodeWithUser(t)
-	n.mustReject(&command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "none"}}, command.NotFound)
-	n.mustReject(&command.PutConsent{Consent: testConsent(make([]string, state.MaxConsentItems+1)...)}, command.Invalid)
-	g := n.must(&command.PutConsent{Consent: testConsent("read")}).Generation
-	n.mustReject(&command.PutConsent{Consent: testConsent("write")}, command.Stale) // another page allowed something meanwhile
-	n.must(&command.PutConsent{Consent: testConsent("read", "write"), Expect: g})
-	n.mustStartFamily("mine", "", false)
-	n.must(&command.DeleteConsent{Tenant: "default", User: "u2", ClientId: "app", Families: []string{"mine"}})
-	_, err := teststate.Required(n.View().RefreshFamily("default", "mine"))
-	require.NoError(t, err, "another user's call ended it")
-	n.mustReject(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: make([]string, endLimit+1)}, command.Invalid)
-	r := n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: []string{"mine", "none"}})
-	assert.NotZero(t, r.Seq, "no event")
-	_, err = teststate.Required(n.View().Consent("default", "u1", "app"))
-	_, err2 := teststate.Required(n.View().RefreshFamily("default", "mine"))
-	assert.True(t, isMissingRow(t, err), "consent or family is left")
-	assert.True(t, isMissingRow(t, err2), "consent or family is left")
 }
 
 // TestASessionRecordsEachApplicationOnce checks that a session records each application once, with the latest name sent

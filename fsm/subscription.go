@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -267,15 +268,8 @@ func (s step) reviewRoles(all []*state.Subscription) {
 		api := s.API(old.GetTenant(), old.GetApi())
 		if !s.ownerHasRole(app, old.GetRole()) {
 			next := cloneOf(old)
-			turnIntoRequest(api, next)
+			subscriptions.TurnIntoRequest(api, next)
 			s.storeSubscription(old, next)
 		}
 	}
-}
-
-// turnIntoRequest takes back what the API's rule has granted, and lets it wait for an approver.
-func turnIntoRequest(api *state.API, s *state.Subscription) {
-	s.Asked = s.GetGranted().With(api, s.GetAsked())
-	s.Granted = nil
-	s.Role = ""
 }

@@ -4,10 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -46,81 +45,23 @@ func (s step) requestSubscription(c *command.RequestSubscription) command.Result
 	if old != nil {
 		next = cloneOf(old)
 	}
-	next.Asked = askedTerms(old, c)
-	s.grantBySelfService(api, app, next, c)
-	if next.GetGranted().Covers(api, next.GetAsked()) {
-		next.Asked = nil
-	}
-
-	switch {
-	case next.GetAsked() == nil:
-		next.Revised = false
-	case old.GetAsked() == nil:
-		next.Revised = s.deletedAt(tenant, withdrawnRequest, name) != 0
-	case !old.GetGranted().With(api, old.GetAsked()).Covers(api, next.GetAsked()):
-		next.Revised = true
+	request := subscriptions.Request{
+		RequestSubscription:    c,
+		Owner:                  app.GetOwner(),
+		OwnerHasRole:           func(role string) bool { return s.ownerHasRole(app, role) },
+		OwnsBlockedApplication: func(person string) bool { return s.ownsBlockedApplication(api, person) },
+		HasWithdrawnRequest:    func() bool { return s.deletedAt(tenant, withdrawnRequest, name) != 0 },
+		HasLeftChosenTerms:     func() bool { return s.deletedAt(tenant, leftTerms, name) != 0 },
 	}
 
 	// A repetition writes nothing, or a flood of them could keep overtaking a block.
-	if proto.Equal(old, next) {
+	if !request.ApplyTo(api, old, next) {
 		return command.Result{Generation: old.GetGeneration()}
 	}
 
-	next.Requester = c.GetRequester()
-	next.Message = c.GetMessage()
-	next.Reason = ""
-	s.noteGrant(api, old, next, c.GetActor())
+	subscriptions.NoteGrant(api, old, next, c.GetActor(), s.now)
 	s.ForgetDeletion(tenant, withdrawnRequest, name)
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}
-}
-
-// askedTerms returns what a subscriber asks for after the request c. old may be nil.
-func askedTerms(old *state.Subscription, c *command.RequestSubscription) *state.Terms {
-	asked := &state.Terms{SandboxOnly: c.GetSandboxOnly() && !old.GetAsked().HasProduction()}
-	switch {
-	case c.GetNamesScopes():
-		asked.Limited = true
-		asked.Scopes = c.GetScopes()
-	case old.GetAsked() != nil:
-		asked.Limited = old.GetAsked().GetLimited()
-		asked.Scopes = old.GetAsked().GetScopes()
-	case old.GetGranted() != nil:
-		asked.Limited = true // to no further scopes
-	}
-	return asked
-}
-
-// grantBySelfService adds what next asks for to what it is granted, apart from assigned_only scopes, if that needs no approver.
-// An open API grants nothing, or whoever had asked would stay in when it is closed.
-func (s step) grantBySelfService(api *state.API, app *state.Application, next *state.Subscription, c *command.RequestSubscription) {
-	free := cloneOf(next.GetAsked())
-	free.Scopes = without(free.GetScopes(), api.GetAssignedScopes())
-	if api.GetSubscription() != state.SelfService || next.GetGranted().Covers(api, free) {
-		return
-	}
-
-	// An application without an owner has no roles, so an administrator's request counts as the decision.
-	if app.GetOwner() == "" && !c.GetByDeveloper() {
-		next.Granted = next.GetGranted().With(api, free)
-		next.ByApprover = true
-		next.Role = ""
-		return
-	}
-
-	if !s.ownerHasRole(app, api.GetSubscriptionRole()) {
-		return
-	}
-	if next.GetByApprover() || s.deletedAt(api.GetTenant(), leftTerms, next.Name()) != 0 {
-		return
-	}
-	for _, person := range slices.Compact([]string{app.GetOwner(), c.GetRequester()}) {
-		if s.ownsBlockedApplication(api, person) {
-			return
-		}
-	}
-
-	next.Granted = next.GetGranted().With(api, free)
-	next.Role = api.GetSubscriptionRole()
 }
 
 // ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "".
@@ -164,50 +105,18 @@ func (s step) putSubscription(c *command.PutSubscription) command.Result {
 		return reject(r)
 	}
 
-	if api.IsDeprecated() && isNewSubscriber(old, next) && !c.GetIgnoreDeprecation() {
+	if api.IsDeprecated() && subscriptions.IsNewSubscriber(old, next) && !c.GetIgnoreDeprecation() {
 		return reject(command.Conflict)
 	}
 
-	if !proto.Equal(old.GetGranted(), next.GetGranted()) {
-		next.ByApprover = true
-	}
-	if !old.GetGranted().Covers(api, next.GetGranted()) { // it no longer rests on the API's rule
-		next.Role = ""
-	}
-	if next.GetGranted().Covers(api, next.GetAsked()) {
-		next.Asked = nil
-		next.Revised = false
-	}
-	next.PassedFrom = ""
-	s.noteGrant(api, old, next, c.GetActor())
+	subscriptions.SettleDecision(api, old, next)
+	subscriptions.NoteGrant(api, old, next, c.GetActor(), s.now)
 
 	s.ForgetDeletion(next.GetTenant(), withdrawnRequest, next.Name())
 	if next.GetGranted() != nil {
 		s.ForgetDeletion(next.GetTenant(), leftTerms, next.Name())
 	}
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}
-}
-
-// noteGrant records who has decided, and when, if next gives more than old or no longer rests on the API's rule. old may be nil.
-func (s step) noteGrant(api *state.API, old, next *state.Subscription, actor string) {
-	isNew := !old.GetGranted().Covers(api, next.GetGranted()) || next.GetByApprover() != old.GetByApprover()
-	if actor == "" || next.GetGranted() == nil || !isNew {
-		return
-	}
-
-	next.GrantedAt = s.now
-	next.Approver = ""
-	if next.GetByApprover() {
-		next.Approver = actor
-	}
-}
-
-// isNewSubscriber reports whether next grants its holder the first terms, or makes its first request. old may be nil.
-func isNewSubscriber(old, next *state.Subscription) bool {
-	if old.GetGranted() != nil {
-		return false
-	}
-	return next.GetGranted() != nil || old.GetAsked() == nil && next.GetAsked() != nil
 }
 
 func validSubscription(s *state.Subscription) bool {
@@ -234,27 +143,17 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) command.Result {
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if c.GetBySubscriber() && holdsSubscriberBack(api, old) {
+	if c.GetBySubscriber() && subscriptions.HoldsSubscriberBack(api, old) {
 		return reject(command.Disabled)
 	}
 
 	if c.GetBySubscriber() && old.IsWaiting() { // an approver may have seen it, and take the next request for this one
 		s.noteDeletion(c.GetTenant(), withdrawnRequest, old.Name(), &state.Deletion{})
 	}
-	if c.GetBySubscriber() && api.GetSubscription() == state.SelfService && hasChosenTerms(api, old) {
+	if c.GetBySubscriber() && api.GetSubscription() == state.SelfService && subscriptions.HasChosenTerms(api, old) {
 		s.noteDeletion(c.GetTenant(), leftTerms, old.Name(), &state.Deletion{})
 	}
 	s.revokeUncovered(old, nil)
 	s.updateMappedClients(old, nil)
 	return command.Result{Seq: s.dropSubscription(old)}
-}
-
-// holdsSubscriberBack reports whether a subscriber would be rid of an approver's decision at once by deleting s.
-func holdsSubscriberBack(api *state.API, s *state.Subscription) bool {
-	return s.IsBlock() || api.IsOpen() && api.PlanNameOf(s) != api.GetDefaultPlan()
-}
-
-// hasChosenTerms reports whether an approver has given s another plan than self-service would, or less.
-func hasChosenTerms(api *state.API, s *state.Subscription) bool {
-	return api.PlanNameOf(s) != api.GetDefaultPlan() || s.GetByApprover() && !s.GetGranted().Covers(api, &state.Terms{})
 }

@@ -278,43 +278,6 @@ func (s step) removeTenant(t *state.Tenant) uint64 {
 	})
 }
 
-// putTenantToken stores a new admin token for a tenant.
-func (s step) putTenantToken(c *command.PutTenantToken) command.Result {
-	t := c.GetToken()
-	if len(c.GetHash()) != 32 || !validIDs(t.GetTenant(), t.GetId()) || !fitsKey(t.GetName()) {
-		return reject(command.Invalid)
-	}
-	if t.GetExpiresAt() != 0 && t.GetExpiresAt() <= s.now {
-		return reject(command.AlreadyExpired)
-	}
-	if s.AdminToken([32]byte(c.GetHash())) != nil {
-		return reject(command.Exists)
-	}
-	have := s.TenantTokens(t.GetTenant(), maxTenantTokens)
-	if slices.Contains(have, t.GetId()) {
-		return reject(command.Exists)
-	}
-	if len(have) >= maxTenantTokens {
-		return reject(command.NotReady)
-	}
-	s.PutTenantToken([32]byte(c.GetHash()), t)
-	return command.Result{Generation: s.index}
-}
-
-// deleteTenantToken revokes an admin token of a tenant, or of the cluster if the tenant is empty.
-func (s step) deleteTenantToken(c *command.DeleteTenantToken) command.Result {
-	if !fitsKey(c.GetTenant(), c.GetId()) {
-		return reject(command.Invalid)
-	}
-	if c.GetTenant() == "" {
-		return s.deleteOperatorToken(c.GetId())
-	}
-	if !s.DeleteTenantToken(c.GetTenant(), c.GetId()) {
-		return reject(command.NotFound)
-	}
-	return command.Result{}
-}
-
 // isTenantClosed reports whether a command would write to a tenant that is missing or being deleted. Such a
 // write must be rejected, or a later tenant with the same name would inherit the rows.
 func (s step) isTenantClosed(c command.Command) bool {
@@ -336,29 +299,4 @@ func tenantOf(c command.Command) string {
 		return ""
 	}
 	return command.TenantOf(c)
-}
-
-// deleteOperatorToken revokes a cluster admin token. It returns Conflict unless another non-expiring token
-// remains, so that operators cannot lock themselves out.
-func (s step) deleteOperatorToken(id string) command.Result {
-	var hash [32]byte
-	found, others := false, 0
-	s.AdminTokens(func(h [32]byte, t *state.AdminToken) {
-		switch {
-		case t.GetTenant() != "":
-		case t.GetId() == id:
-			hash, found = h, true
-		case t.GetExpiresAt() == 0 && !t.IsLimited():
-			others++
-		}
-	})
-	switch {
-	case !found:
-		return reject(command.NotFound)
-	case others == 0:
-		return reject(command.Conflict)
-	}
-	s.DeleteAdminToken(hash)
-	s.DeleteJoinTokens() // it may have made one, and a member has every key
-	return command.Result{}
 }

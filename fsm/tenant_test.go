@@ -331,32 +331,6 @@ func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	assert.NoError(t, n.View().CheckMemory())
 }
 
-// TestTenantTokensAreBounded tests tenant admin tokens and their limits.
-func TestTenantTokensAreBounded(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	n.mustReject(tenantToken("acme", "a"), command.NotFound)
-	n.must(tenantToken("default", "a"))
-	n.mustReject(tenantToken("default", "a"), command.Exists)
-	twice := tenantToken("default", "a")
-	twice.Hash = digest("other")
-	n.mustReject(twice, command.Exists)
-	extraToken := tenantToken("default", "b")
-	extraToken.Token.ExpiresAt = t0
-	n.mustReject(extraToken, command.AlreadyExpired)
-	got, err := n.View().TenantToken("default", "a")
-	require.NoError(t, err)
-	require.NotNil(t, got)
-	assert.Equal(t, "for tests", got.GetName())
-	n.must(&command.DeleteTenantToken{Tenant: "default", Id: "a"})
-	n.mustReject(&command.DeleteTenantToken{Tenant: "default", Id: "a"}, command.NotFound)
-	assert.Nil(t, n.View().AdminToken(digest32("token default a")), "a deleted token is good")
-	for i := range maxTenantTokens {
-		n.must(tenantToken("default", strings.Repeat("x", i+1)))
-	}
-	n.mustReject(tenantToken("default", "b"), command.NotReady)
-}
-
 // TestSharesOfADeletedTenantEnd checks that deleting a tenant ends its shares in both directions. A new tenant
 // with the same name inherits none.
 func TestSharesOfADeletedTenantEnd(t *testing.T) {

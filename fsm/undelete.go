@@ -5,6 +5,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -323,7 +324,7 @@ func (s step) storeReturned(api *state.API, block, next *state.Subscription) {
 	case api.GetSubscription() == state.SelfService:
 		next.Role = api.GetSubscriptionRole()
 	default: // the API's owner has closed it, and could not see this one when she reviewed its subscribers
-		turnIntoRequest(api, next)
+		subscriptions.TurnIntoRequest(api, next)
 	}
 
 	s.storeSubscription(block, next)

@@ -30,6 +30,7 @@ const (
 // IssuedToken describes an access token in which an agent took part. It does not contain the token.
 type IssuedToken struct {
 	At        int64    // Unix milliseconds
+	Seq       uint64   // counts the tokens that its node has remembered, and so orders those of one millisecond
 	GrantType string   // "" at the authorization endpoint
 	ID        string   // jti
 	Parent    string   // jti of the subject token, if it was exchanged from one of this server
@@ -96,15 +97,20 @@ func (r *ActivityReport) Merge(other *ActivityReport) {
 		r.Last = map[string]*IssuedToken{}
 	}
 	for id, t := range other.Last {
-		if known := r.Last[id]; known == nil || known.At < t.At {
+		if known := r.Last[id]; known == nil || compareAge(t, known) < 0 {
 			r.Last[id] = t
 		}
 	}
 	r.Recent = keepNewest(append(r.Recent, other.Recent...))
 }
 
+// compareAge orders tokens newest first, and alike on every node.
+func compareAge(a, b *IssuedToken) int {
+	return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Seq, a.Seq), cmp.Compare(b.ID, a.ID))
+}
+
 func keepNewest(all []*IssuedToken) []*IssuedToken {
-	slices.SortFunc(all, func(a, b *IssuedToken) int { return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.ID, a.ID)) })
+	slices.SortFunc(all, compareAge)
 	return all[:min(len(all), MaxReportedTokens)]
 }
 
@@ -117,6 +123,7 @@ type Activity struct {
 	agents map[activityKey]*list.Element
 	order  list.List // of *agentActivity; the most recently active agent is first
 	bytes  int
+	added  uint64
 }
 
 type activityKey struct {
@@ -175,6 +182,9 @@ func shorten(text string) string {
 func (a *Activity) add(key activityKey, t *IssuedToken) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
+	a.added++
+	t.Seq = a.added
 
 	if a.agents == nil {
 		a.agents = map[activityKey]*list.Element{}

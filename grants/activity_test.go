@@ -29,3 +29,18 @@ func TestActivityIsBounded(t *testing.T) {
 	assert.EqualValues(t, agents-1, busy.Last["busy"].At)
 	assert.Empty(t, report("globex", "busy").Recent, "another tenant sees the tokens")
 }
+
+func TestTokensOfOneMillisecondAreListedNewestFirst(t *testing.T) {
+	t.Parallel()
+	var a Activity
+	agents := []AgentKey{{ID: "one"}, {ID: "two"}}
+	for i, id := range []string{"b", "d", "a", "c"} {
+		a.add(activityKey{"acme", agents[i%2]}, &IssuedToken{At: 1, ID: id})
+	}
+
+	var got []string
+	for _, token := range a.Report(&ActivityQuery{Tenant: "acme", Agents: agents, Recent: true}).Recent {
+		got = append(got, token.ID)
+	}
+	assert.Equal(t, []string{"c", "a", "d", "b"}, got)
+}

@@ -129,8 +129,11 @@ func refuseSecondKey(k *state.ApplicationKey) error {
 func (s *Service) finishMapping(
 	ctx context.Context, v *state.View, connector keymanagers.Connector, app *state.Application, k *state.ApplicationKey,
 ) (*Key, error) {
-	c := v.Client(k.GetTenant(), k.GetConsumerKey())
-	if k.GetKeyManagerId() == 0 && c.GetCreatedAt() > k.GetCreatedAt() { // its secret is unproven
+	isNewer, err := v.IsClientNewer(k.GetTenant(), k.GetConsumerKey(), k.GetCreatedAt(), k.GetGeneration())
+	if err != nil {
+		return nil, err
+	}
+	if k.GetKeyManagerId() == 0 && isNewer { // its secret is unproven
 		return nil, &Refused{CodeConflict, "the client of this key was deleted; delete the key, and map the new client"}
 	}
 	return s.adoptClient(ctx, connector, app, k)

@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -195,7 +196,9 @@ func findUnfinished(
 // PendingChanges lists a tenant's client changes that have not yet reached a key manager, oldest first.
 func (s *Service) PendingChanges(v *state.View, tenant string) []*state.PendingChange {
 	all := slices.Clone(v.PendingChanges(tenant))
-	slices.SortFunc(all, func(x, y *state.PendingChange) int { return int(x.GetCreatedAt() - y.GetCreatedAt()) })
+	slices.SortStableFunc(all, func(x, y *state.PendingChange) int {
+		return cmp.Or(cmp.Compare(x.GetCreatedAt(), y.GetCreatedAt()), cmp.Compare(x.GetGeneration(), y.GetGeneration()))
+	})
 	return all
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/subscription"
@@ -213,36 +214,6 @@ func FindSubscription(v *state.View, tenant, id string) (*state.Subscription, er
 	return s, nil
 }
 
-// ParseSubscribedKeyType reports whether the key type of a subscription means the sandbox alone. Production, which is the default,
-// covers sandbox keys too.
-func ParseSubscribedKeyType(api *state.API, keyType string) (sandboxOnly bool, err error) {
-	switch {
-	case keyType != "" && keyType != Production && keyType != Sandbox:
-		return false, validation.Errorf("key_type", "%s or %s", Production, Sandbox)
-	case keyType == Sandbox && !api.GetSandbox():
-		return false, validation.Errorf("key_type", "the API has no sandbox, so this would cover no key")
-	}
-	return keyType == Sandbox, nil
-}
-
-// ParseScopes returns the member scopes of a request without repetitions, or a *validation.FieldError unless all are the API's.
-func ParseScopes(api *state.API, names []string) (scopes []string, err error) {
-	if len(names) > state.MaxSubscribedScopes {
-		return nil, validation.Errorf("scopes", "at most %d; leave them out for all", state.MaxSubscribedScopes)
-	}
-	all := api.SubscribableScopes()
-	for _, name := range names {
-		if !slices.Contains(all, name) {
-			has := cmp.Or(strings.Join(all[:min(len(all), 20)], ", "), "none")
-			return nil, validation.Errorf("scopes", "the API has no scope %.100q to give; it has %s", name, has)
-		}
-		if !slices.Contains(scopes, name) {
-			scopes = append(scopes, name)
-		}
-	}
-	return scopes, nil
-}
-
 // ListSubscriptions returns all subscriptions that an application has in the developer's tenant.
 func (s *Service) ListSubscriptions(v *state.View, dev *Developer, application string) ([]*state.Subscription, error) {
 	app, err := s.Get(v, dev, application)
@@ -313,11 +284,11 @@ func (s *Service) Subscribe(
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,
 		Actor: ActorFor(ctx, v),
 	}
-	if c.SandboxOnly, err = ParseSubscribedKeyType(api, in.KeyType); err != nil {
+	if c.SandboxOnly, err = subscriptions.ParseSubscribedKeyType(api, in.KeyType); err != nil {
 		return out, result, err
 	}
 	c.NamesScopes = in.Scopes != nil
-	if c.Scopes, err = ParseScopes(api, in.Scopes); err != nil {
+	if c.Scopes, err = subscriptions.ParseScopes(api, in.Scopes); err != nil {
 		return out, result, err
 	}
 

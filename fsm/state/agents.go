@@ -181,3 +181,30 @@ func SortByDepth(agents []*Client) {
 		return len(a.GetAgent().GetAncestors()) - len(b.GetAgent().GetAncestors())
 	})
 }
+
+// FindAgents runs q on the IDs, names and purposes of a tenant's agents. If owner is not "", it looks only at
+// that user's.
+func (v *View) FindAgents(tenant, owner string, q Query) (found []*Client, next string, err error) {
+	prefix := storage.Key(tableAgents, tenant)
+	if owner != "" {
+		prefix = storage.Key(tableAgentsByOwner, tenant, owner)
+	}
+	agentField := fieldNumber(&Client{}, "agent")
+	byName, byPurpose := q.Search.inFields(&Client{}, "id", "name"), q.Search.inFields(&Agent{}, "purpose")
+	var key, record []byte
+	next, err = v.scanQuery(prefix, q, func(id, _ []byte) (bool, error) {
+		key = appendKey(key[:0], tableClients, tenant, string(id))
+		row, ok := v.largeTables.get(key)
+		if !ok { // the index on disk may be newer than the view
+			return false, nil
+		}
+		record = unpackClient(record[:0], row)
+		agent, _ := cutField(record, agentField)
+		if agent == nil || !byName.accepts(record) && !byPurpose.accepts(agent) {
+			return false, nil
+		}
+		found = append(found, v.listedClient(row))
+		return true, nil
+	})
+	return found, next, err
+}

@@ -213,3 +213,51 @@ func FitIntoAPIKey(scopes []string) []string {
 	}
 	return scopes
 }
+
+// FindAPIKeys runs q on the IDs and names of a tenant's API keys. Unless they are "", application narrows it to its keys, and api
+// to those that name this API, or that name none and belong to an application with a subscription to it. At an open API they need none.
+func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*APIKey, next string, err error) {
+	record, err := v.API(tenant, api)
+	if err != nil {
+		return nil, "", err
+	}
+
+	applicationField, apisField := fieldNumber(&APIKey{}, "application"), fieldNumber(&APIKey{}, "apis")
+	successorsField := fieldNumber(&APIKey{}, "successors")
+	forAPI := func(row []byte) bool {
+		owner, rest := cutField(row, applicationField)
+		name, rest := cutField(rest, apisField)
+		if name == nil {
+			return record != nil && record.IsOpen() || v.SubscriptionRule(tenant, api, subscription.OfApplication("", string(owner))) != nil
+		}
+		for name != nil && string(name) != api {
+			if name, rest = cutField(rest, apisField); name == nil {
+				name, rest = cutField(rest, successorsField)
+			}
+		}
+		return name != nil
+	}
+
+	test := q.Search.inFields(&APIKey{}, "id", "name")
+	add := func(_, value []byte) (bool, error) {
+		if !test.accepts(value) || api != "" && !forAPI(value) {
+			return false, nil
+		}
+		key, err := decodeRow[APIKey](tableAPIKeys, value)
+		found = append(found, key)
+		return true, err
+	}
+
+	if application == "" {
+		next, err = v.scanQuery(storage.Key(tableAPIKeys, tenant), q, add)
+		return found, next, err
+	}
+	next, err = v.scanQuery(storage.Key(tableAPIKeysByApplication, tenant, application), q, func(id, _ []byte) (bool, error) {
+		value, err := v.valueAt(storage.Key(tableAPIKeys, tenant, string(id)))
+		if value == nil { // revoked since the scan began
+			return false, err
+		}
+		return add(id, value)
+	})
+	return found, next, err
+}

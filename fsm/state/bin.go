@@ -283,8 +283,3 @@ func (b *Batch) RemoveFromBin(e *BinEntry) {
 		b.delete(key)
 	}
 }
-
-// AllProviderAccounts returns a user's accounts at all providers. It sees the batch's own writes.
-func (b *Batch) AllProviderAccounts(tenant, user string) []*ProviderAccount {
-	return must(scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user))
-}

@@ -87,7 +87,3 @@ func (b *Batch) redateProviderRows(ms int64) {
 		}
 	}
 }
-
-// RequireSnapshot makes every gateway load a new snapshot of the revocations. It marks all events so far as
-// dropped from the event log.
-func (b *Batch) RequireSnapshot() { b.counters.Floor = b.counters.Head }

@@ -93,12 +93,6 @@ func eachEvent(fn func(*Event) bool) func(key, value []byte) error {
 	}
 }
 
-// EachRevocation calls fn for each stored revocation, in storage key order. If kind is not empty, only
-// revocations of that kind are included. It reads only memory, so the result matches this view exactly.
-func (v *View) EachRevocation(kind string, fn func(*Event)) error {
-	return v.eachRevocationAt([]byte{tableRevocations}, kind, fn)
-}
-
 // FirstSeq returns the number under which the stored event seq was first recorded. See Event.FirstSeq.
 func (v *View) FirstSeq(seq uint64) (uint64, error) {
 	raw, err := v.db.Get(eventKey(seq))
@@ -120,23 +114,6 @@ func (b *Batch) HasEventsOf(tenant string, kinds ...string) bool {
 	})
 }
 
-func (v *View) eachRevocationAt(prefix []byte, kind string, fn func(*Event)) (err error) {
-	v.largeTables.scanPrefix(prefix, func(row string) bool {
-		v.noteRead(tableRevocations)
-		var e Event
-		if err = e.parseTarget(rowKey(row)[1:]); err != nil || kind != "" && e.Kind != kind {
-			return err == nil
-		}
-		r := revocationOf(row)
-		fn(&Event{
-			Seq: r.Seq, Tenant: e.Tenant, Issuer: e.Issuer, Kind: e.Kind, Target: e.Target,
-			IssuedBefore: r.IssuedBefore, ExpiresAt: r.ExpiresAt,
-		})
-		return true
-	})
-	return err
-}
-
 // parseTarget sets the event's tenant, issuer, kind and target from a revocation index key, without
 // allocating.
 func (e *Event) parseTarget(key string) error {
@@ -152,3 +129,25 @@ func (e *Event) parseTarget(key string) error {
 	}
 	return nil
 }
+
+// PutEvent appends e to the event log and returns its new sequence number. If e has an expiry time, it
+// schedules the removal.
+func (b *Batch) PutEvent(e *Event) uint64 {
+	b.counters.Head++
+	e.Seq = b.counters.Head
+	b.events = append(b.events, e)
+	key := eventKey(e.Seq)
+	b.set(key, encode(e), nil)
+	if e.GetExpiresAt() != 0 {
+		b.queueExpiry(e.GetExpiresAt(), key)
+	}
+	return e.Seq
+}
+
+// DeleteEvent removes an event that a later event supersedes. This does not count as a gap in the event log
+// (Counters.Floor is unchanged), because readers still receive the later event.
+func (b *Batch) DeleteEvent(seq uint64) { b.delete(eventKey(seq)) }
+
+// RequireSnapshot makes every gateway load a new snapshot of the revocations. It marks all events so far as
+// dropped from the event log.
+func (b *Batch) RequireSnapshot() { b.counters.Floor = b.counters.Head }

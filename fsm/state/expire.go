@@ -120,3 +120,25 @@ func unusedClientExpiry(m proto.Message) int64 {
 	c := m.(*Client)
 	return cmp.Or(c.GetUnusedUntil(), childExpiry(c))
 }
+
+// DueMinute returns the earliest expiry time of any row or opaque token, in minutes since the Unix epoch. The
+// bool is false if nothing is scheduled to expire.
+func (v *View) DueMinute() (minute uint64, found bool, err error) {
+	for _, table := range []byte{tableExpiry, tableOpaque} {
+		err = v.db.Scan([]byte{table}, []byte{table + 1}, func(key, _ []byte) error {
+			if m, _, ok := storage.CutUint64(key[1:]); ok && (!found || m < minute) {
+				minute, found = m, true
+			}
+			return storage.ErrStop
+		})
+		if err != nil {
+			return 0, false, err
+		}
+	}
+	return minute, found, nil
+}
+
+// queueExpiry schedules the removal of a row at expiresAt (Unix seconds), rounded up to a whole minute.
+func (b *Batch) queueExpiry(expiresAt int64, row []byte) {
+	b.set(expiryKey(ExpiryMinute(expiresAt), row), nil, nil)
+}

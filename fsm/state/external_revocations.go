@@ -17,11 +17,6 @@ const (
 	KeptForGood = 1<<33 + RevocationGrace
 )
 
-// TokenLifetime returns how long the key manager's tokens may live, in seconds.
-func (m *KeyManager) TokenLifetime() int64 {
-	return cmp.Or(m.GetMaxTokenLifetime(), DefaultForeignLifetime)
-}
-
 // RevocationsIn returns the stored revocations of one namespace.
 func (v *View) RevocationsIn(namespace outside.Namespace) (all []*Event, err error) {
 	err = v.eachRevocationAt(storage.Key(tableRevocations, namespace.Tenant, namespace.Issuer), "", func(e *Event) { all = append(all, e) })
@@ -177,13 +172,5 @@ func (v *View) NoteOwnClient(p *Principal) (err error) {
 	defer CatchAbort(&err)
 
 	b.NoteOwnClient(p)
-	return nil
-}
-
-// FindKeyManager returns the key manager with this name and ID that a tenant uses, or nil.
-func (v *View) FindKeyManager(tenant, name string, id uint64) *KeyManager {
-	if m := v.KeyManager(tenant, name); m != nil && m.GetId() == id {
-		return m
-	}
 	return nil
 }

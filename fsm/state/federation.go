@@ -58,3 +58,8 @@ func (b *Batch) PutServiceProvider(p *ServiceProvider) {
 func (b *Batch) DeleteServiceProvider(tenant, entity string) {
 	b.delete(storage.Key(tableServiceProviders, tenant, entity))
 }
+
+// EachIdentityProvider calls fn for the identity providers of all tenants, until it returns false.
+func (v *View) EachIdentityProvider(fn func(*IdentityProvider) bool) {
+	eachRecord(v, storage.Key(tableIdentityProviders), fn)
+}

@@ -118,3 +118,36 @@ func instanceExpiry(m proto.Message) int64 {
 	}
 	return math.MaxInt64 // the process has come back
 }
+
+// Gateway returns one registered gateway.
+func (v *View) Gateway(id string) *Gateway {
+	return getRecord[*Gateway](v, storage.Key(tableGateways, id))
+}
+
+// Gateways returns all registered gateways by id.
+func (v *View) Gateways() []*Gateway { return allRecords[*Gateway](v, []byte{tableGateways}) }
+
+// GatewayByCredential returns the gateway whose credential has that hash.
+func (v *View) GatewayByCredential(hash [32]byte) *Gateway {
+	id := getRecord[string](v, storage.Key(tableGatewaysByCred, string(hash[:])))
+	if id == "" {
+		return nil
+	}
+	return v.Gateway(id)
+}
+
+// PutGateway writes a gateway and indexes its credential. old is the previous record, or nil.
+func (b *Batch) PutGateway(old, g *Gateway) {
+	b.retireCredential(old, g)
+	if old != nil {
+		b.delete(storage.Key(tableGatewaysByCred, string(old.GetCredential())))
+	}
+	b.put(storage.Key(tableGateways, g.GetId()), g)
+	b.set(storage.Key(tableGatewaysByCred, string(g.GetCredential())), []byte(g.GetId()), g.GetId())
+}
+
+// DeleteGateway removes one gateway and its credential.
+func (b *Batch) DeleteGateway(g *Gateway) {
+	b.delete(storage.Key(tableGatewaysByCred, string(g.GetCredential())))
+	b.delete(storage.Key(tableGateways, g.GetId()))
+}

@@ -1,15 +1,10 @@
 package state
 
 import (
-	"errors"
-	"fmt"
-	"math"
+	"cmp"
 	"slices"
 	"strconv"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -25,9 +20,6 @@ func (v *View) KeyManager(tenant, name string) *KeyManager {
 	}
 	return nil
 }
-
-// GlobalTenant is the ID of the default tenant. Only its key managers can be made available to all tenants.
-const GlobalTenant = "default"
 
 // KeyManagers returns a tenant's own key managers, followed by the global key managers. Each
 // group is ordered shortest name first.
@@ -194,146 +186,6 @@ func (b *Batch) PutKeyManagerKeys(k *KeyManagerKeys) {
 	b.put(storage.Key(tableKeyManagerKeys, k.GetTenant(), k.GetName()), k)
 }
 
-// Kinds of records that can depend on a key manager.
-const (
-	UseAPI          = "api"
-	UseKey          = "key"          // an application key
-	UseSubscription = "subscription" // or a block, of one of its clients
-)
-
-func useKey(id uint64, kind, tenant, target string) []byte {
-	return storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10), kind, tenant, target)
-}
-
-// UseKeyManager records that target, a record of a kind such as UseAPI, refers to the key manager id. It ignores the
-// built-in key manager (id 0), which cannot be deleted.
-func (b *Batch) UseKeyManager(id uint64, kind, tenant, target string) {
-	if id != 0 {
-		b.set(useKey(id, kind, tenant, target), nil, nil)
-	}
-}
-
-// ReleaseKeyManager reverses UseKeyManager.
-func (b *Batch) ReleaseKeyManager(id uint64, kind, tenant, target string) {
-	if id != 0 {
-		b.delete(useKey(id, kind, tenant, target))
-	}
-}
-
-// KeyManagerUsed reports whether any record refers to the key manager.
-func (b *Batch) KeyManagerUsed(id uint64) (used bool) {
-	prefix := storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10))
-	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, _ []byte) error {
-		used = true
-		return storage.ErrStop
-	}))
-	return used
-}
-
-// SubscriptionsAt returns the subscriptions and blocks that the clients of another key manager have by themselves in a tenant.
-func (b *Batch) SubscriptionsAt(tenant string, manager uint64) (all []*Subscription) {
-	names := must(lastParts(b.w.Scan, tableKeyManagerUses, "", math.MaxInt, strconv.FormatUint(manager, 10), UseSubscription, tenant))
-	for _, name := range names {
-		api, holder := subscription.SplitName(name)
-		s := b.Subscription(tenant, api, holder)
-		all = append(all, s)
-	}
-	return all
-}
-
-// KeyManagerUse identifies a record that refers to a key manager.
-type KeyManagerUse struct{ Kind, Tenant, Target string }
-
-// KeyManagerUses returns up to limit records of one kind that use a key manager.
-// An empty tenant means all tenants.
-func (v *View) KeyManagerUses(id uint64, kind, tenant string, limit int) ([]KeyManagerUse, error) {
-	prefix := storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10), kind)
-	scanPrefix := prefix
-	if tenant != "" {
-		scanPrefix = storage.AppendString(slices.Clone(prefix), tenant)
-	}
-	var out []KeyManagerUse
-	err := v.db.Scan(scanPrefix, storage.PrefixEnd(scanPrefix), func(key, _ []byte) error {
-		if len(out) == limit {
-			return storage.ErrStop
-		}
-		tenant, rest, _ := storage.CutString(key[len(prefix):])
-		target, _, _ := storage.CutString(rest)
-		out = append(out, KeyManagerUse{kind, tenant, target})
-		return nil
-	})
-	return out, err
-}
-
-// API returns one API, or nil.
-func (v *View) API(tenant, name string) (*API, error) {
-	return rowAt(v, &API{}, tableAPIs, tenant, name)
-}
-
-// ListAPIs returns up to limit APIs of a tenant, shortest name first, starting after the given name.
-func (v *View) ListAPIs(tenant, after string, limit int) ([]*API, error) {
-	return rowsAfter[API](v, tableAPIs, tenant, after, limit)
-}
-
-// API returns an API by name, or nil if it does not exist. It sees the batch's own writes.
-func (b *Batch) API(tenant, name string) *API {
-	return readRecord[API](b, storage.Key(tableAPIs, tenant, name))
-}
-
-// PutAPI writes an API and its key manager references. old is the previous record, or nil.
-func (b *Batch) PutAPI(old, a *API) {
-	b.releaseAPI(old)
-	b.indexAudiences(old, a)
-	b.indexScopes(old, a)
-	b.indexBroughtAudiences(old, a)
-	b.set(storage.Key(tableAPIs, a.GetTenant(), a.GetName()), encode(a), nil)
-	for _, m := range a.GetKeyManagers() {
-		b.UseKeyManager(m.GetId(), UseAPI, a.GetTenant(), a.GetName())
-	}
-}
-
-// DeleteAPI removes an API.
-func (b *Batch) DeleteAPI(a *API) {
-	b.releaseAPI(a)
-	b.indexAudiences(a, nil)
-	b.indexScopes(a, nil)
-	b.indexBroughtAudiences(a, nil)
-	b.delete(storage.Key(tableAPIs, a.GetTenant(), a.GetName()))
-}
-
-func (b *Batch) releaseAPI(a *API) {
-	for _, m := range a.GetKeyManagers() {
-		b.ReleaseKeyManager(m.GetId(), UseAPI, a.GetTenant(), a.GetName())
-	}
-}
-
-// rowIn reads a row from l's database snapshot and decodes it into the given message. table and parts form
-// the row's key. It returns nil if the row does not exist.
-func rowIn[T proto.Message](l *Log, into T, table byte, parts ...string) (T, error) {
-	var none T
-	raw, err := l.rows.Get(storage.Key(table, parts...))
-	if errors.Is(err, storage.ErrNotFound) {
-		return none, nil
-	}
-	if err != nil {
-		return none, fmt.Errorf("row of table %#x: %w", table, err)
-	}
-	if err := decode(table, raw, into); err != nil {
-		return none, l.rows.watch.note(err)
-	}
-	return into, nil
-}
-
-// liveRowIn is rowIn for a record that gateways keep. It is nil from the start of its tenant's deletion, which erases it
-// without an event.
-func liveRowIn[T proto.Message](l *Log, into T, table byte, tenant string, parts ...string) (none T, _ error) {
-	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
-	if t == nil || t.GetDeletion() != nil {
-		return none, err
-	}
-	return rowIn(l, into, table, append([]string{tenant}, parts...)...)
-}
-
 // KeyManager returns the named key manager of a tenant and its signing keys, as stored in the snapshot l.
 // Both are nil if the tenant has no key manager of that name.
 func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, error) {
@@ -343,25 +195,6 @@ func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, err
 	}
 	keys, err := rowIn(l, &KeyManagerKeys{}, tableKeyManagerKeys, tenant, name)
 	return m, keys, err
-}
-
-// API returns what gateways have of an API in the database snapshot that l reads, or nil. One in the bin is disabled, so that no other
-// API gets its requests.
-func (l *Log) API(tenant, name string) (*API, error) {
-	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
-	if t == nil || t.GetDeletion() != nil {
-		return nil, err
-	}
-	api, err := rowIn(l, &API{}, tableAPIs, tenant, name)
-	if err != nil {
-		return nil, err
-	}
-	if api != nil && !api.GetDeleting() { // gateways hear of a deletion once, before they lose its blocks
-		return api, nil
-	}
-
-	deleted, err := binEntries(l.rows.Scan, tenant, BinAPI, name)
-	return pickEntry(deleted, 0).AsDisabledAPI(), err
 }
 
 // RolesClaim returns the claim from which a token that is exchanged gets its roles, or "".
@@ -386,4 +219,27 @@ func (v *View) KeysVersion(tenant, issuer string) string {
 		return ""
 	}
 	return " " + strconv.FormatInt(keys.GetFetchedAt(), 10)
+}
+
+// HasKeyManager reports whether the key manager that an API of the tenant refers to still exists. A later one with the
+// same name does not count.
+func (v *View) HasKeyManager(tenant string, ref *KeyManagerRef) bool {
+	m := v.KeyManager(tenant, ref.GetName())
+	return ref.GetId() == 0 || m != nil && m.GetId() == ref.GetId()
+}
+
+// FindKeyManager returns the key manager with this name and ID that a tenant uses, or nil.
+func (v *View) FindKeyManager(tenant, name string, id uint64) *KeyManager {
+	if m := v.KeyManager(tenant, name); m != nil && m.GetId() == id {
+		return m
+	}
+	return nil
+}
+
+// ResidentKeyManager is the name of the built-in key manager, which every tenant has.
+const ResidentKeyManager = "resident"
+
+// TokenLifetime returns how long the key manager's tokens may live, in seconds.
+func (m *KeyManager) TokenLifetime() int64 {
+	return cmp.Or(m.GetMaxTokenLifetime(), DefaultForeignLifetime)
 }

@@ -228,3 +228,30 @@ func (t *OpaqueToken) setText(n protowire.Number, s string) bool {
 	}
 	return true
 }
+
+// OpaqueToken looks up an opaque token by its expiry time (in Unix minutes) and its hash. It returns
+// nil if there is no such token.
+func (v *View) OpaqueToken(minute uint64, hash [32]byte) (*OpaqueToken, error) {
+	raw, err := v.valueAt(opaqueKey(minute, hash))
+	if raw == nil {
+		return nil, err
+	}
+	t := &OpaqueToken{}
+	if ParseOpaque(raw, t) {
+		return t, nil
+	}
+	if err := decode(tableOpaque, raw, t); err != nil { // it resets t
+		return nil, v.failRead(err)
+	}
+	return t, nil
+}
+
+// PutOpaque writes an opaque token. It reuses one encoding buffer for the whole batch.
+func (b *Batch) PutOpaque(hash [32]byte, t *OpaqueToken) {
+	row, ok := AppendOpaque(appendOpaqueKey(b.row[:0], ExpiryMinute(t.GetExpiresAt()), hash), t)
+	if !ok {
+		row = append(row[:opaqueKeySize], encode(t)...)
+	}
+	b.row = row
+	b.set(row[:opaqueKeySize:opaqueKeySize], row[opaqueKeySize:], nil)
+}

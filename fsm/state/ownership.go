@@ -60,3 +60,8 @@ func (b *Batch) DeleteOwnership(tenant, name string) {
 	}
 	b.delete(storage.Key(tableOwnerships, tenant, name))
 }
+
+// FindOwnerships runs q on the names and owners of a tenant's ownership records.
+func (v *View) FindOwnerships(tenant string, q Query) (found []*Ownership, next string, err error) {
+	return findRows[Ownership](v, tableOwnerships, tenant, q, q.Search.inFields(&Ownership{}, "name", "owner"))
+}

@@ -578,8 +578,3 @@ func (r Rules) GivesClaims(scope string) bool {
 	isAtClient, err := r.isIn(scope, clientsByClaimScope)
 	return found || isAtClient || err != nil
 }
-
-// ExpandedContext returns the API's context with its version, and without a slash at the end.
-func (a *API) ExpandedContext() string {
-	return strings.TrimSuffix(strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()), "/")
-}

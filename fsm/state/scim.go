@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -181,17 +180,6 @@ func (b *Batch) SetScimLeaver(old, u *User, term string, mark *ScimLeaver) {
 	case stored != nil:
 		b.delete(key)
 	}
-}
-
-// IsAdminRole reports whether a role lets its holders administer the tenant or its APIs, or read all of it.
-func (v *View) IsAdminRole(tenant, role string) bool {
-	gives := func(scope string) bool { return slices.Contains(v.RolesForScope(tenant, scope), role) }
-	return role == oauth.RoleAdmin || gives(oauth.ScopeAdmin) || gives(oauth.ScopeAPIs) || slices.Contains(v.readerRoles(tenant), role)
-}
-
-// IsAdministrator reports whether a user, who may be nil or disabled, has a role for which IsAdminRole is true.
-func (v *View) IsAdministrator(u *User) bool {
-	return slices.ContainsFunc(v.RolesOf(u), func(role string) bool { return v.IsAdminRole(u.GetTenant(), role) })
 }
 
 // HasPasswordOfSource reports whether a SCIM source can set the user's password. She then never administers, because the

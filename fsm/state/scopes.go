@@ -19,134 +19,6 @@ func (v *View) Scopes(tenant string) []*Scope {
 	return allRecords[*Scope](v, storage.Key(tableScopes, tenant))
 }
 
-// builtInRoles exist in every tenant. One gets a row, and a generation, only when somebody describes it.
-var builtInRoles = []*Role{
-	{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}, {Name: oauth.RolePartner},
-	{Name: oauth.RoleReader, GivesReading: true},
-}
-
-// Role returns one role of a tenant.
-func (v *View) Role(tenant, name string) *Role {
-	var buf [192]byte
-	if role := getRecord[*Role](v, appendKey(buf[:0], tableRoles, tenant, name)); role != nil {
-		return role
-	}
-	if name == oauth.RoleReader && !v.hasReaders() {
-		return nil
-	}
-	if i := slices.IndexFunc(builtInRoles, func(r *Role) bool { return r.GetName() == name }); i >= 0 {
-		return builtInRoles[i]
-	}
-	return nil
-}
-
-// Roles returns a tenant's stored roles, shortest name first.
-func (v *View) Roles(tenant string) []*Role {
-	return allRecords[*Role](v, storage.Key(tableRoles, tenant))
-}
-
-// AllRoles returns Roles, and then the built-in roles that have no row.
-func (v *View) AllRoles(tenant string) []*Role {
-	all := v.Roles(tenant)
-	for _, builtIn := range builtInRoles {
-		if role := v.Role(tenant, builtIn.GetName()); role == builtIn {
-			all = append(all, role)
-		}
-	}
-	return all
-}
-
-// Group returns one group of a tenant.
-func (v *View) Group(tenant, name string) *Group {
-	var buf [192]byte
-	return getRecord[*Group](v, appendKey(buf[:0], tableGroups, tenant, name))
-}
-
-// HasRole reports whether a user has any of the roles, directly or through a group. Unregistered roles never
-// match.
-func (v *View) HasRole(tenant string, user *User, roles ...string) bool {
-	return v.hasRole(tenant, user, roles, func(role string) bool { return v.HoldsRole(user, role) })
-}
-
-// HasGrantedRole reports whether an administrator gave the user any of the roles: directly, through a group,
-// or in an identity provider's role_mapping. Roles that only an external provider asserts do not count. Use
-// it to check administrative permissions. It leaves out the roles that isRoleWithheld names.
-func (v *View) HasGrantedRole(tenant string, user *User, roles ...string) bool {
-	roles = slices.DeleteFunc(slices.Clone(roles), func(role string) bool { return v.isRoleWithheld(user, role) })
-	return v.hasRole(tenant, user, roles, func(role string) bool { return v.IsRoleGranted(user, role) })
-}
-
-// IsRoleGranted reports whether an administrator gave the user the role, directly or by a role mapping. A
-// role that only an external provider asserts does not count.
-func (v *View) IsRoleGranted(user *User, role string) bool {
-	if !v.HoldsRole(user, role) || v.isRoleWithheld(user, role) {
-		return false
-	}
-	return !slices.Contains(user.GetStoreRoles(), role) || slices.Contains(user.GetMappedRoles(), role)
-}
-
-// HoldsRole reports whether the user has the role directly, not through a group. A role may come from a
-// role_mapping rule of the user's identity provider, directory or Kerberos realm. Such a role no longer
-// counts once the rule is removed or that source is disabled. Nor does any role of a provider that now reads them in another way,
-// or one that it gave by name, if it has stopped doing so.
-func (v *View) HoldsRole(user *User, role string) bool {
-	if !slices.Contains(user.GetRoles(), role) {
-		return false
-	}
-	if user.GetRoleSource() != "" && slices.Contains(user.GetStoreRoles(), role) {
-		p := v.IdentityProviderByID(user.GetTenant(), user.GetStore())
-		if !p.ReadsRolesAs(user.GetRoleSource()) {
-			return false
-		}
-		if p.RolesByName != nil && !p.GetRolesByName() && !slices.Contains(user.GetMappedRoles(), role) {
-			return false
-		}
-	}
-	givesRole := func(rule *MappingRule) bool { return rule.GetRole() == role }
-	if !slices.Contains(user.GetMappedRoles(), role) || !slices.ContainsFunc(user.GetMappedBy(), givesRole) {
-		return true
-	}
-	return slices.ContainsFunc(v.RoleMappingOf(user.GetTenant(), user.GetStore()), func(m *ClaimMapping) bool {
-		return m.GetLocal() == role && slices.ContainsFunc(user.GetMappedBy(), func(rule *MappingRule) bool {
-			return givesRole(rule) && rule.GetRemote() == m.GetRemote()
-		})
-	})
-}
-
-// RoleMappingOf returns the role_mapping of the provider, directory or realm with the ID store. It returns
-// nil if that source is disabled or deleted.
-func (v *View) RoleMappingOf(tenant, store string) []*ClaimMapping {
-	if p := v.IdentityProviderByID(tenant, store); p != nil && !p.GetDisabled() {
-		return p.GetRoleMapping()
-	}
-	if s := v.UserStoreByID(tenant, store); s != nil && !s.GetDisabled() {
-		return s.GetRoleMapping()
-	}
-	for _, r := range v.KerberosRealms(tenant) {
-		if r.GetId() == store && !r.GetDisabled() {
-			return r.GetRoleMapping()
-		}
-	}
-	return nil
-}
-
-func (v *View) hasRole(tenant string, user *User, roles []string, own func(role string) bool) bool {
-	return slices.ContainsFunc(roles, func(role string) bool {
-		if v.Role(tenant, role) == nil {
-			return false
-		}
-		return own(role) || slices.ContainsFunc(user.GetGroups(), func(name string) bool {
-			group := v.Group(tenant, name)
-			return group != nil && slices.Contains(v.RolesGivenBy(group), role)
-		})
-	})
-}
-
-// Groups returns a tenant's groups, shortest name first.
-func (v *View) Groups(tenant string) []*Group {
-	return allRecords[*Group](v, storage.Key(tableGroups, tenant))
-}
-
 // ScopeImplies reports whether the scope wide equals or includes the scope narrow, possibly through other
 // scopes. An unregistered scope implies only itself.
 func (v *View) ScopeImplies(tenant, wide, narrow string) bool {
@@ -209,9 +81,6 @@ func (v *View) MatchesScopePattern(t *Tenant, name string) bool {
 	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(name) })
 }
 
-// NewTenantSettings returns the default settings of a tenant.
-func NewTenantSettings() *TenantSettings { return &TenantSettings{RefuseUnknownScopes: true} }
-
 // tenantPatterns caches the compiled scope_patterns of one version of a tenant record.
 type tenantPatterns struct {
 	of       *Tenant // records are immutable, so the pointer identifies the version
@@ -246,39 +115,5 @@ func (b *Batch) PutScope(s *Scope) { b.put(storage.Key(tableScopes, s.GetTenant(
 // DeleteScope removes one scope.
 func (b *Batch) DeleteScope(tenant, name string) { b.delete(storage.Key(tableScopes, tenant, name)) }
 
-// PutRole writes one role.
-func (b *Batch) PutRole(r *Role) { b.put(storage.Key(tableRoles, r.GetTenant(), r.GetName()), r) }
-
-// DeleteRole removes one role.
-func (b *Batch) DeleteRole(tenant, name string) { b.delete(storage.Key(tableRoles, tenant, name)) }
-
-// PutGroup writes one group.
-func (b *Batch) PutGroup(g *Group) { b.put(storage.Key(tableGroups, g.GetTenant(), g.GetName()), g) }
-
-// DeleteGroup removes one group.
-func (b *Batch) DeleteGroup(tenant, name string) { b.delete(storage.Key(tableGroups, tenant, name)) }
-
-// RolesOf returns the roles that a user has directly or through a group.
-func (v *View) RolesOf(u *User) []string {
-	all := slices.DeleteFunc(slices.Clone(u.GetRoles()), func(role string) bool { return !v.HoldsRole(u, role) })
-	for _, name := range u.GetGroups() {
-		if g := v.Group(u.GetTenant(), name); g != nil {
-			all = append(all, v.RolesGivenBy(g)...)
-		}
-	}
-	return all
-}
-
 // IsRestricted reports whether the scope needs a role, or somebody who assigns it.
 func (s *Scope) IsRestricted() bool { return len(s.GetRoles()) > 0 || s.GetAssignedOnly() }
-
-// OwnerOfAPI returns the owner of the API with this name, which is "" for the administrators. For some time, one that
-// is deleted, or that a scope awaits, has an owner too. exists is false if the name is free.
-func (v *View) OwnerOfAPI(tenant, name string) (owner string, exists bool, err error) {
-	api, err := v.API(tenant, name)
-	if api != nil || err != nil {
-		return api.GetOwner(), true, err
-	}
-	deletion, err := v.Deletion(tenant, RefAPI, name)
-	return deletion.GetApi().GetOwner(), deletion != nil, err
-}

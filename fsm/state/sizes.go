@@ -26,8 +26,3 @@ func (v *View) MeasureTable(t *Table) (rows, bytes int, err error) {
 	})
 	return rows, bytes, err
 }
-
-// HasTenant reports whether a tenant exists. Caches use it to forget deleted tenants.
-func (v *View) HasTenant(id string) bool {
-	return v.Tenant(id) != nil
-}

@@ -3,11 +3,8 @@ package state
 import (
 	"bytes"
 	"fmt"
-	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -97,33 +94,6 @@ func TestTheChainTellsChangesApart(t *testing.T) {
 	}
 }
 
-func TestClientsAreListedInPages(t *testing.T) {
-	t.Parallel()
-	v := mustCommit(t, load(t, open(t)), func(b *Batch) {
-		for _, id := range []string{"b", "a", "aa", "c", "ba"} {
-			b.PutClient(&Client{Tenant: "t", Id: id, Name: strings.Repeat(id, 100), AuthMethod: "none"})
-			b.PutClient(&Client{Tenant: "t2", Id: id})
-			b.PutClient(&Client{Tenant: "", Id: id})
-		}
-	})
-	var got []string
-	for after := ""; ; {
-		page := v.ListClients("t", after, 2)
-		if len(page) == 0 {
-			break
-		}
-		names := v.ClientNames("t", after, 2)
-		for i, c := range page {
-			assert.Equal(t, "t", c.GetTenant())
-			assert.Equal(t, ClientName{c.GetId(), c.GetName()}, names[i], "%v", c)
-			got, after = append(got, c.GetId()), c.GetId()
-		}
-	}
-	assert.Empty(t, cmp.Diff([]string{"a", "b", "c", "aa", "ba"}, got, cmpopts.EquateEmpty()))
-	assert.Empty(t, v.ListClients("t", "bb", 9), "after a name between")
-	assert.Empty(t, v.ListClients("none", "", 9), "of another tenant")
-}
-
 func TestExpiryMinuteRoundsUp(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[int64]uint64{-1: 0, 0: 0, 1: 1, 59: 1, 60: 1, 61: 2, 1<<63 - 1: (1<<63 - 1 + 59) / 60} {
@@ -132,19 +102,6 @@ func TestExpiryMinuteRoundsUp(t *testing.T) {
 	for ms, want := range map[int64]int64{0: 0, 1: 1, 999: 1, 1000: 1, 1001: 2, 1<<63 - 1: (1<<63-1)/1000 + 1} {
 		assert.Equal(t, want, wholeSeconds(ms), "%d", ms)
 	}
-}
-
-func TestFreshnessKindsAreDistinct(t *testing.T) {
-	t.Parallel()
-	since, ok := Monotonic(7).MinHead()
-	require.True(t, ok)
-	assert.EqualValues(t, 7, since)
-	_, ok = Local.MinHead()
-	assert.False(t, ok, "the promises are mixed up")
-	assert.False(t, Local.IsLinearizable(), "the promises are mixed up")
-	assert.False(t, Local.IsStale(), "the promises are mixed up")
-	assert.True(t, Linearizable.IsLinearizable(), "the promises are mixed up")
-	assert.True(t, Stale.IsStale(), "the promises are mixed up")
 }
 
 func FuzzDecode(f *testing.F) {

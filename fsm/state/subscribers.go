@@ -142,8 +142,3 @@ func (b *Batch) ClientsAt(tenant string, manager uint64) (clients []ClientRef) {
 	}
 	return clients
 }
-
-// ApplicationIDs returns the IDs of up to limit applications of a tenant.
-func (b *Batch) ApplicationIDs(tenant string, limit int) []string {
-	return must(lastParts(b.w.Scan, tableApplications, "", limit, tenant))
-}

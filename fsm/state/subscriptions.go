@@ -300,3 +300,8 @@ func (b *Batch) DeleteSubscription(s *Subscription) {
 func (s *Subscription) indexKey(holder string) []byte {
 	return storage.Key(tableSubscriptionsByHolder, s.GetTenant(), holder, s.Name())
 }
+
+// SubscriptionsTo returns all subscriptions to an API, in any state. It reads from disk.
+func (v *View) SubscriptionsTo(tenant, api string) ([]*Subscription, error) {
+	return scanRecords[Subscription](v.db.Scan, tableSubscriptions, tenant, api)
+}

@@ -453,3 +453,12 @@ var (
 	tenantTables = tablesOwned(perTenant, perTenantLate)
 	sharedTables = tablesOwned(sharedTable)
 )
+
+// CachedTables returns the tables on disk whose rows sign-ins and token requests read again and again. The store
+// keeps the recently used rows of these tables in memory (ADR 39).
+func CachedTables() []byte {
+	return []byte{
+		tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects, tablePairwise,
+		tableSubscriptions, tableSubscribers,
+	}
+}

@@ -30,6 +30,8 @@ type KnownSecrets struct {
 
 // FindKnownSecrets returns what former members of an application's team could know at the time now, in Unix milliseconds. It returns
 // nil if that is nothing. It reads from disk.
+//
+// Secrets have no place in the order of the log, so one from the very millisecond of a departure counts as known.
 func (v *View) FindKnownSecrets(app *Application, now int64) (*KnownSecrets, error) {
 	departures, err := v.listTeamDepartures(app)
 	if err != nil || len(departures) == 0 {
@@ -107,7 +109,9 @@ func (v *View) listTeamDepartures(app *Application) ([]*TeamDeparture, error) {
 		}
 	}
 
-	slices.SortStableFunc(departures, func(a, b *TeamDeparture) int { return cmp.Compare(b.GetLeftAt(), a.GetLeftAt()) })
+	slices.SortStableFunc(departures, func(a, b *TeamDeparture) int {
+		return cmp.Or(cmp.Compare(b.GetLeftAt(), a.GetLeftAt()), cmp.Compare(b.GetGeneration(), a.GetGeneration()))
+	})
 	return departures, nil
 }
 

@@ -155,20 +155,6 @@ func (v *View) TenantByHost(host []byte) string {
 // maxHost is the maximum length of a host name (RFC 1035 §2.3.4).
 const maxHost = 253
 
-// TenantTokens returns up to limit admin token IDs of a tenant, starting after the given ID.
-func (v *View) TenantTokens(tenant, after string, limit int) ([]string, error) {
-	return v.lastParts(tableTenantTokens, after, limit, tenant)
-}
-
-// TenantToken returns one admin token of a tenant by its id, or nil.
-func (v *View) TenantToken(tenant, id string) (*AdminToken, error) {
-	hash, err := v.valueAt(storage.Key(tableTenantTokens, tenant, id))
-	if hash == nil {
-		return nil, err
-	}
-	return getRecord[*AdminToken](v, storage.Key(tableAdminTokens, string(hash))), nil
-}
-
 // PutHosts updates the host name index when a tenant changes from old to t.
 func (b *Batch) PutHosts(old, t *Tenant) {
 	for _, host := range old.GetHosts() {
@@ -177,34 +163,6 @@ func (b *Batch) PutHosts(old, t *Tenant) {
 	for _, host := range t.GetHosts() {
 		b.set(storage.Key(tableHosts, host), []byte(t.GetId()), t.GetId())
 	}
-}
-
-// PutTenantToken writes a tenant's admin token and indexes it by ID.
-func (b *Batch) PutTenantToken(hash [32]byte, t *AdminToken) {
-	b.PutAdminToken(hash, t)
-	b.set(storage.Key(tableTenantTokens, t.GetTenant(), t.GetId()), hash[:], nil)
-}
-
-// DeleteTenantToken removes a tenant's admin token and reports whether it existed.
-func (b *Batch) DeleteTenantToken(tenant, id string) bool {
-	key := storage.Key(tableTenantTokens, tenant, id)
-	hash := b.readString(key)
-	if hash == "" {
-		return false
-	}
-	b.delete(storage.Key(tableAdminTokens, hash))
-	b.delete(key)
-	return true
-}
-
-// DeleteAdminToken removes a cluster admin token.
-func (b *Batch) DeleteAdminToken(hash [32]byte) {
-	b.delete(storage.Key(tableAdminTokens, string(hash[:])))
-}
-
-// TenantTokens returns up to limit admin token IDs of a tenant, including the batch's own writes.
-func (b *Batch) TenantTokens(tenant string, limit int) []string {
-	return must(lastParts(b.w.Scan, tableTenantTokens, "", limit, tenant))
 }
 
 // HasResources reports whether a tenant has any clients, users or other resources.
@@ -223,17 +181,6 @@ func (b *Batch) HasResources(tenant string) (holds bool) {
 		}
 	}
 	return false
-}
-
-// ApplicationsOf returns up to limit application IDs of a tenant, including the batch's own writes.
-func (b *Batch) ApplicationsOf(tenant string, limit int) []string {
-	return must(lastParts(b.w.Scan, tableApplications, "", limit, tenant))
-}
-
-// SharedWith returns up to limit applications that other tenants share with this tenant.
-func (b *Batch) SharedWith(tenant string, limit int) []SharedApplication {
-	names := must(lastParts(b.w.Scan, tableApplicationsByHolder, "", limit, tenant, heldByShare))
-	return sharedApplications(names)
 }
 
 // EraseTenant deletes up to limit rows of a tenant's data and returns how many it deleted. If settle is true,
@@ -351,3 +298,40 @@ func slugLabel(s []byte) bool {
 func (t *Tenant) OperatesCluster() bool {
 	return t.GetId() == GlobalTenant && !t.GetDisabled() && t.GetSettings().GetOperatesCluster()
 }
+
+// GlobalTenant is the ID of the default tenant. Only its key managers can be made available to all tenants.
+const GlobalTenant = "default"
+
+// Tenant returns one tenant.
+func (v *View) Tenant(id string) *Tenant {
+	var buf [96]byte
+	return getRecord[*Tenant](v, storage.AppendString(append(buf[:0], tableTenants), id))
+}
+
+// HasTenant reports whether a tenant exists. Caches use it to forget deleted tenants.
+func (v *View) HasTenant(id string) bool {
+	return v.Tenant(id) != nil
+}
+
+// Tenants returns all tenants, shortest ID first.
+func (v *View) Tenants() []*Tenant { return allRecords[*Tenant](v, []byte{tableTenants}) }
+
+// TenantsAfter returns up to limit tenants, starting after the given ID, which need not exist. IDs are
+// ordered by length, then by their bytes.
+func (v *View) TenantsAfter(after string, limit int) []*Tenant {
+	var out []*Tenant
+	it := treeOf(v).Root().Iterator()
+	it.SeekLowerBound(storage.AppendString([]byte{tableTenants}, after))
+	for key, got, ok := it.Next(); ok && len(out) < limit && key[0] == tableTenants; key, got, ok = it.Next() {
+		if t := got.(*Tenant); t.GetId() != after {
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// PutTenant writes one tenant.
+func (b *Batch) PutTenant(t *Tenant) { b.put(storage.Key(tableTenants, t.GetId()), t) }
+
+// NewTenantSettings returns the default settings of a tenant.
+func NewTenantSettings() *TenantSettings { return &TenantSettings{RefuseUnknownScopes: true} }

@@ -252,11 +252,6 @@ func (v *View) LastKnownApplication(tenant, id string) (*Application, error) {
 	return &Application{Name: deleted.GetName(), Owner: deleted.GetOwner()}, nil
 }
 
-// SubscriptionsTo returns all subscriptions to an API, in any state. It reads from disk.
-func (v *View) SubscriptionsTo(tenant, api string) ([]*Subscription, error) {
-	return scanRecords[Subscription](v.db.Scan, tableSubscriptions, tenant, api)
-}
-
 // UsageReader reads usage as it was at one moment. It must be closed.
 type UsageReader struct{ log *Log }
 

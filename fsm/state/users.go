@@ -1,10 +1,6 @@
 package state
 
-import (
-	"cmp"
-
-	"github.com/keyraft/keyraft/storage"
-)
+import "github.com/keyraft/keyraft/storage"
 
 // MaxGroups limits the groups that a user is given here, and separately those from her directory. Active Directory's own limit is 1,015.
 const MaxGroups = 1024
@@ -69,92 +65,47 @@ func (b *Batch) DeleteUser(u *User, subjects []string) {
 	b.deleteRange(prefix, storage.PrefixEnd(prefix))
 }
 
-// SubjectsOf returns a user's pairwise subjects, including the batch's own writes.
-func (b *Batch) SubjectsOf(tenant, user string) []string {
-	prefix := storage.Key(tableSectors, tenant, user)
-	var out []string
-	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, subject []byte) error {
-		out = append(out, string(subject))
-		return nil
-	}))
-	return out
-}
-
-// UserBySubject returns the user for a user ID or pairwise subject, or nil.
-func (b *Batch) UserBySubject(tenant, subject string) *User {
-	id := b.readString(storage.Key(tablePairwise, tenant, subject))
-	id = cmp.Or(id, subject)
-	return b.User(tenant, id)
-}
-
-// SessionsAfter returns the time (Unix milliseconds) at or before which the user's sessions are invalid.
-// Events such as a password change or a tenant-wide revocation move this time forward.
-func (v *View) SessionsAfter(u *User) int64 {
-	t := v.Tenant(u.GetTenant())
-	return max(u.GetSessionsAfter(), t.GetSessionsAfter())
-}
-
-// FailedAttempts returns one of a user's failed login counters, or nil. class names the counter: each browser
-// that the user has signed in with has its own, and all other browsers share one.
-func (b *Batch) FailedAttempts(tenant, user, class string) *Attempts {
-	return readRecord[Attempts](b, storage.Key(tableAttempts, tenant, user, class))
-}
-
-// PutAttempts writes a failed login counter and schedules its expiry.
-func (b *Batch) PutAttempts(tenant, user, class string, a *Attempts) {
-	key := storage.Key(tableAttempts, tenant, user, class)
-	b.set(key, encode(a), nil)
-	b.queueExpiry(a.GetExpiresAt(), key)
-}
-
-// DeleteAttempts deletes one of a user's failed login counters. class names the counter: each browser that
-// the user has signed in with has its own, and all other browsers share one.
-func (b *Batch) DeleteAttempts(tenant, user, class string) {
-	b.delete(storage.Key(tableAttempts, tenant, user, class))
-}
-
-// FailedAttempts returns a user's failed login counter, or nil. class selects the counter:
-// the user's known browsers are counted separately from other callers.
-func (v *View) FailedAttempts(tenant, user, class string) (*Attempts, error) {
-	return rowAt(v, &Attempts{}, tableAttempts, tenant, user, class)
-}
-
-// AttemptClasses returns up to limit names of a user's failed login counters, starting after the given name.
-// A user has several counters, for example one for each browser that they have signed in with.
-func (v *View) AttemptClasses(tenant, user, after string, limit int) ([]string, error) {
-	return v.lastParts(tableAttempts, after, limit, tenant, user)
-}
-
-// LockedAccounts calls fn for each account that is locked out at the given Unix millisecond time, until fn
-// returns false or an error. class selects which of an account's failed login counters to check.
-func (v *View) LockedAccounts(tenant, class string, now int64, fn func(account string) (more bool, err error)) error {
-	prefix := storage.Key(tableAttempts, tenant)
-	return v.db.Scan(prefix, storage.PrefixEnd(prefix), func(key, value []byte) error {
-		account, rest, _ := storage.CutString(key[len(prefix):])
-		if rowClass, _, _ := storage.CutString(rest); rowClass != class {
-			return nil
-		}
-
-		a := &Attempts{}
-		if err := decode(tableAttempts, value, a); err != nil {
-			return err
-		}
-		if a.GetLockedUntil() <= now {
-			return nil
-		}
-
-		more, err := fn(account)
-		if err != nil {
-			return err
-		}
-		if !more {
-			return storage.ErrStop
-		}
-		return nil
-	})
-}
-
 // ListUsers returns up to limit users of a tenant in ID order, starting after the given ID.
 func (v *View) ListUsers(tenant, after string, limit int) ([]*User, error) {
 	return rowsAfter[User](v, tableUsers, tenant, after, limit)
+}
+
+// User returns one user by id.
+func (v *View) User(tenant, id string) (*User, error) {
+	return rowAt(v, &User{}, tableUsers, tenant, id)
+}
+
+// UserByName returns the user whose case-folded name is key.
+func (v *View) UserByName(tenant, key string) (*User, error) {
+	id, err := v.valueAt(storage.Key(tableUsersByName, tenant, key))
+	if id == nil {
+		return nil, err
+	}
+	return v.User(tenant, string(id))
+}
+
+// User returns a user by ID, or nil if the user does not exist.
+func (b *Batch) User(tenant, id string) *User {
+	return readRecord[User](b, storage.Key(tableUsers, tenant, id))
+}
+
+// UserIDByName returns the ID of the user with this case-folded name, or "".
+func (b *Batch) UserIDByName(tenant, key string) string {
+	return b.readString(storage.Key(tableUsersByName, tenant, key))
+}
+
+// FindUsers runs q on a tenant's users.
+func (v *View) FindUsers(tenant string, q UserQuery) (found []*User, next string, err error) {
+	test := q.Search.inFields(&User{}, "id", "username", "name", "email").andField(&User{}, "password", q.Password)
+	if q.InNameOrder {
+		return findInNameOrder[User](v, nameOrder{tableUsers, tableUsersByName, fieldNumber(&User{}, "key")}, tenant, q.Query, test)
+	}
+	return findRows[User](v, tableUsers, tenant, q.Query, test)
+}
+
+// UserQuery is a Query for users. Its search covers the ID, username, name and mail address.
+type UserQuery struct {
+	Query
+	InNameOrder bool                   // sorts by User.Key instead of the ID
+	Password    func(hash []byte) bool // if set, it selects users by their password hash, which it must not keep
 }

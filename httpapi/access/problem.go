@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -62,6 +63,7 @@ func ResponseError(err error) error {
 	var used *state.InUseError
 	var othersAudience *state.OthersAudienceError
 	var routeTaken *state.RouteTakenError
+	var undecidable *subscriptions.ConflictError
 	var reject command.Reject
 
 	switch {
@@ -75,6 +77,8 @@ func ResponseError(err error) error {
 		return ConflictError("conflict", "audience", "%s", othersAudience)
 	case errors.As(err, &routeTaken):
 		return ConflictError("conflict", "context", "%s", routeTaken)
+	case errors.As(err, &undecidable):
+		return ConflictError(undecidable.Code, undecidable.Field, "%s", undecidable.Text)
 	case errors.As(err, &cannot):
 		return applicationProblem(cannot)
 	case errors.As(err, &undone):

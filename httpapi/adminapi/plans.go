@@ -171,19 +171,6 @@ func (r *request) checkPlanSettings(old *state.API, in *planSettings) error {
 	return nil
 }
 
-// applyPlan sets the plan of s if the decision has one.
-func (d *decision) applyPlan(api *state.API, s *state.Subscription) error {
-	if d.Plan == nil {
-		return nil
-	}
-	if *d.Plan != "" && *d.Plan != s.GetPlan() && !slices.Contains(api.GetPlans(), *d.Plan) {
-		return invalidField("plan", "the API does not offer it; first add it to the API's plans (it offers %s)",
-			cmp.Or(strings.Join(api.GetPlans(), ", "), "no plans"))
-	}
-	s.Plan = *d.Plan
-	return nil
-}
-
 // resetDeliveryTime is how long a reset waits for gateways, so that the subscriber's next call passes.
 const resetDeliveryTime = 2 * time.Second
 

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/fsm/subscriptions"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/match"
@@ -143,7 +144,7 @@ func (a *api) createSubscription(r *request) error {
 		API             string `json:"api"`
 		ApplicationName string `json:"application_name"`
 		subscriber
-		decision
+		subscriptions.Decision
 	}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
@@ -173,7 +174,7 @@ func (a *api) createSubscription(r *request) error {
 	if err := r.checkStandsAlone(s.GetHolder()); err != nil {
 		return err
 	}
-	if err := in.create(api, s); err != nil {
+	if err := in.Create(api, s); err != nil {
 		return err
 	}
 
@@ -254,31 +255,30 @@ func (a *api) getSubscription(r *request) error {
 }
 
 func (a *api) patchSubscription(r *request) error {
-	var in decision
+	var in subscriptions.Decision
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
 	}
-	return a.changeSubscription(r, in.applyTo)
+	return a.changeSubscription(r, func(api *state.API, s *state.Subscription, isSeen bool) error {
+		if err := in.ApplyTo(api, s, isSeen); err != nil {
+			return err
+		}
+		return applications.CheckText("reason", in.Reason)
+	})
 }
 
 func (a *api) approveSubscription(r *request) error {
-	var in approval
+	var in subscriptions.Approval
 	if len(r.PostBody()) > 0 {
 		if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 			return err
 		}
 	}
-	return a.changeSubscription(r, in.applyTo)
+	return a.changeSubscription(r, in.ApplyTo)
 }
 
 func (a *api) unblockSubscription(r *request) error {
-	return a.changeSubscription(r, func(_ *state.API, s *state.Subscription, _ bool) error {
-		if !s.IsBlock() {
-			return conflictError("conflict", "", "the subscription is not blocked")
-		}
-		s.Blocked = false
-		return nil
-	})
+	return a.changeSubscription(r, func(_ *state.API, s *state.Subscription, _ bool) error { return subscriptions.Unblock(s) })
 }
 
 // changeSubscription stores what change makes of the subscription in the path. isSeen tells it whether the caller has named this

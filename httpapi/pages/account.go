@@ -53,6 +53,7 @@ type (
 		Since          instant
 		Scopes, Claims []scope
 		Resources      []string
+		generation     uint64
 	}
 	factorLine struct {
 		ID, Name    string
@@ -243,7 +244,10 @@ func (x *pageRequest) listSessions(m *accountPage, login authorize.CurrentLogin)
 
 	isCurrent := func(s *state.Session) bool { return s.GetId() == login.Session.GetId() }
 	rows := slices.DeleteFunc(page.Sessions, isCurrent)
-	slices.SortStableFunc(rows, func(a, b *state.Session) int { return cmp.Compare(b.GetAuthTime(), a.GetAuthTime()) })
+	slices.SortStableFunc(rows, func(a, b *state.Session) int {
+		return cmp.Or(cmp.Compare(b.GetAuthTime(), a.GetAuthTime()), cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()),
+			cmp.Compare(b.GetGeneration(), a.GetGeneration()))
+	})
 	if after == "" {
 		rows = slices.Insert(rows, 0, login.Session)
 	}
@@ -286,11 +290,13 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		}
 		m.Consents.Rows = append(m.Consents.Rows, consentLine{
 			ID: id, Name: name, Since: instant(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.ScopesFor(true), " ")),
-			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),
+			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(), generation: c.GetGeneration(),
 		})
 	}
 
-	slices.SortStableFunc(m.Consents.Rows, func(a, b consentLine) int { return cmp.Compare(b.Since, a.Since) })
+	slices.SortStableFunc(m.Consents.Rows, func(a, b consentLine) int {
+		return cmp.Or(cmp.Compare(b.Since, a.Since), cmp.Compare(b.generation, a.generation))
+	})
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"container/list"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -26,6 +27,8 @@ type Recent struct {
 	gatewaysMu sync.Mutex
 	gateways   map[string]*pools // by GatewayID
 	ofGateways int
+
+	arrivals atomic.Uint64
 }
 
 // pools keeps registered clients apart from other callers, who can invent any number of sources.
@@ -65,6 +68,7 @@ type history struct {
 func (k *Recent) Add(r *Record) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	r.arrival = k.arrivals.Add(1)
 	p := k.own.of(r)
 	if p.add(r, keptPerSource); p.count > maxKept {
 		p.evict()
@@ -79,6 +83,7 @@ func (k *Recent) AddReported(r *Record) {
 	if k.gateways == nil {
 		k.gateways = map[string]*pools{}
 	}
+	r.arrival = k.arrivals.Add(1)
 	p := cmp.Or(k.gateways[r.GatewayID], new(pools))
 	k.gateways[r.GatewayID] = p
 	k.ofGateways += p.of(r).add(r, keptPerGatewaySource)
@@ -203,8 +208,11 @@ func (k *Recent) Find(f Filter) []*Record {
 	return found
 }
 
-// KeepNewest sorts records, newest first, and returns the first limit of them.
+// KeepNewest sorts records, newest first, and returns the first limit of them. Another node's records come without their
+// arrival, and keep the order in which it has sent them.
 func KeepNewest(records []*Record, limit int) []*Record {
-	slices.SortFunc(records, func(a, b *Record) int { return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.RequestID, a.RequestID)) })
+	slices.SortStableFunc(records, func(a, b *Record) int {
+		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(a.Node, b.Node), cmp.Compare(b.arrival, a.arrival))
+	})
 	return records[:min(len(records), limit)]
 }

@@ -47,6 +47,8 @@ type Record struct {
 	IsRegistered bool `json:"-"`
 	// Owner is the tenant whose administrators may see the record. If it is zero, only the cluster's operators may.
 	Owner Tenant `json:"-"`
+
+	arrival uint64 // orders the records of one millisecond at their node, since callers can choose a RequestID
 }
 
 // Tenant identifies a tenant. The time tells it from a deleted tenant of the same name.

@@ -148,7 +148,7 @@ func TestATeamsAPIKeysGoOnWhenSomebodyLeaves(t *testing.T) {
 			assert.Empty(t, listKnownSecrets(colleague, b.app))
 
 			c.leave(b)
-			time.Sleep(time.Millisecond) // a secret from the very millisecond of a departure counts as known
+			b.clock.putForward(time.Millisecond) // a secret from the very millisecond of a departure counts as known
 			b.awaitTenantReceipt()
 			b.checkKey("the owner's", owners, "")
 			b.checkKey("the member's", members, "")

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -103,9 +102,9 @@ func TestSharedClientInheritsNoConsent(t *testing.T) {
 	owner := s.createTenant("owner")
 	app := owner.createApp("Quiz")
 	owner.addNamedClient(app, "web", map[string]any{"scope": "openid profile", "redirect_uris": []string{devCallback}})
+	s.clock.stop()
 	s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")
 	s.Expect(204, "DELETE", "/admin/v1/clients/web", nil)
-	time.Sleep(time.Millisecond) // two clients of one name are told apart by the millisecond of their creation
 	owner.Expect(200, "PATCH", app, `{"tenants":["default"]}`)
 	s.Expect(200, "POST", app+"/accept", nil)
 	link := authorizePath("redirect_uri", devCallback)

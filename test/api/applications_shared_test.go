@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -142,7 +141,8 @@ func TestADeveloperCreatesALostKeyAnewOnlyWithWhatSheMayChoose(t *testing.T) {
 
 func TestOnlyAKeysOwnClientIsShared(t *testing.T) {
 	t.Parallel()
-	root := adminOf(t, apitest.StartDev(t))
+	clock := &nodeClock{}
+	root := adminOf(t, apitest.StartWith(t, map[string]string{"dev": "true"}, clock.install))
 	owner, acme := root.createTenant("owner"), root.createTenant("acme")
 	app := owner.createApp("Orders", object{"tenants": []string{"acme"}})
 	register := func(id string) {
@@ -165,11 +165,11 @@ func TestOnlyAKeysOwnClientIsShared(t *testing.T) {
 	mapAs(400, "SANDBOX", document)
 	assert.NotContains(t, acme.Expect(200, "GET", "/admin/v1/clients", nil).Body, "app.example")
 
+	clock.stop()
 	register("desk")
 	other, mapping := owner.createApp("Desk")+"/map-keys", object{"key_manager": "resident", "key_type": "SANDBOX", "consumer_key": "desk"}
 	owner.expectJSON(201, "POST", other, mapping, "Idempotency-Key", "once")
 	owner.expectJSON(204, "DELETE", "/admin/v1/clients/desk", nil)
-	time.Sleep(time.Millisecond) // two clients of one name are told apart by the millisecond of their creation
 	register("desk")
 	owner.expectJSON(409, "POST", other, mapping, "Idempotency-Key", "once")
 

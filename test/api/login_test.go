@@ -44,6 +44,7 @@ func authorizeForm(pairs ...string) url.Values {
 type fixture struct {
 	Client
 	node   *apitest.Node
+	clock  *nodeClock
 	issuer string
 	secret string
 	*testbrowser.Browser
@@ -74,8 +75,9 @@ func newFixture(t *testing.T, issuer ...string) *fixture {
 // newFixtureWith is newFixture with flags and an HTTP client that trusts the node.
 func newFixtureWith(t *testing.T, settings map[string]string, client *http.Client) *fixture {
 	t.Helper()
-	node := apitest.Start(t, settings)
-	s := &fixture{Client: *adminOf(t, node).Via(client), node: node, issuer: node.URL}
+	clock := &nodeClock{}
+	node := apitest.StartWith(t, settings, clock.install)
+	s := &fixture{Client: *adminOf(t, node).Via(client), node: node, clock: clock, issuer: node.URL}
 	if settings["issuer"] != "" {
 		s.issuer = settings["issuer"]
 	}

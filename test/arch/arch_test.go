@@ -27,8 +27,8 @@ const module = "github.com/keyraft/keyraft/"
 // in "/..." covers a folder with its subpackages, and the longest match wins. Tests may import more.
 var allowedImports = map[string][]string{
 	// The state machine must give the same result on every node and in every release.
-	"fsm/...": {"fsm/state", "fsm/command", "fsm/policy", "fsm/format0", "storage", "internal/oauth", "internal/outside",
-		"internal/subscription", "internal/plans"},
+	"fsm/...": {"fsm/state", "fsm/command", "fsm/policy", "fsm/subscriptions", "fsm/format0", "storage", "internal/oauth",
+		"internal/outside", "internal/subscription", "internal/plans"},
 	"fsm/command": {"fsm/state"},
 	"fsm/state":   {"storage", "internal/oauth", "internal/outside", "internal/subscription", "internal/plans"},
 

@@ -24,7 +24,7 @@ var nextLevelEdits = []struct{ file, old, next string }{
 	{"fsm/command/level.go", fmt.Sprint("const Level = ", command.Level), fmt.Sprint("const Level = ", command.Level+1)},
 	{"fsm/command/level.go", "}}\n\n// The texts", "}, {kind: 255, field: 1 << 20}}\n\n// The texts"},
 	{"fsm/command/level.go", "ofKind(k Kind) uint64 {\n", "ofKind(k Kind) uint64 {\nif k == KindDeleteOwnership { k = 255 }\n"},
-	{"fsm/scopes.go", "\ts.PutRole(next)\n", `
+	{"fsm/role.go", "\ts.PutRole(next)\n", `
 		if s.Counters().Level >= command.Level && next.GetName() == "marked" {
 			next.Description = "by the next level"
 		}

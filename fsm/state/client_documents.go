@@ -58,22 +58,6 @@ func (v *View) ClientOf(r *AuthorizationRequest) *Client {
 	return r.GetUnstoredClient()
 }
 
-// APINames returns the names of the APIs that have the audience and accept this server's tokens. The audience
-// must have the form of oauth.NormalizeAudience. APINames reads only memory.
-func (v *View) APINames(tenant, audience string) (names []string) {
-	if len(audience) > maxAudience {
-		return nil
-	}
-	prefix := storage.Key(tableAudienceRules, tenant, ruleOfAPI, audience)
-	treeOf(v).Root().WalkPrefix(prefix, func(key []byte, _ any) bool {
-		if name, _, ok := storage.CutString(key[len(prefix):]); ok {
-			names = append(names, name)
-		}
-		return false
-	})
-	return names
-}
-
 // DocumentClients returns the IDs of a tenant's clients by document.
 func (b *Batch) DocumentClients(tenant string) []string {
 	return must(lastParts(b.w.Scan, tableDocumentClients, "", MaxDocumentClients, tenant))

@@ -50,12 +50,6 @@ func (v *View) BackchannelsOf(tenant, user, after string, limit int) ([]string, 
 	return v.lastParts(tableBackchannelsByUser, after, limit, tenant, user)
 }
 
-// IsConsumed reports whether a one-time value has been used.
-func (v *View) IsConsumed(tenant, kind, id string) (bool, error) {
-	row, err := v.valueAt(storage.Key(tableConsumed, tenant, kind, id))
-	return row != nil, err
-}
-
 // DeviceRequest returns a device request by the hash of its device code, or nil.
 func (b *Batch) DeviceRequest(tenant string, hash []byte) *DeviceRequest {
 	return readRecord[DeviceRequest](b, storage.Key(tableDevices, tenant, string(hash)))
