@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/verify"
-	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // maxRootClientID limits the ID of another server's client in the claim root_client, in bytes.
@@ -146,7 +146,7 @@ func (p *Pipeline) markForeignKeys(x *tokenRequest) (entries []string, err error
 // limitToKeys leaves the scopes for which the tokens of these keys count. r checks roles by itself.
 func (r *scopeRequest) limitToKeys(keys foreignKeys) {
 	for _, key := range keys {
-		limits := tokens.PublishedSubscriber(key)
+		limits := gatewayform.Subscriber(key)
 		r.limitTo(func(scope string) bool { return limits.Allows(scope, true) })
 	}
 }

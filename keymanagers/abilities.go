@@ -7,7 +7,7 @@ import (
 
 // MayRegister reports whether a key manager of this type can create clients with this registration endpoint. The
 // connector of a vendor knows its own addresses.
-func MayRegister(kind, endpoint string) bool { return kind != genericType || endpoint != "" }
+func MayRegister(kind, endpoint string) bool { return kind != GenericType || endpoint != "" }
 
 // findIntrospectionUse returns the field of m that makes gateways ask the server about tokens, or "".
 func findIntrospectionUse(m *state.KeyManager) string {
@@ -20,12 +20,12 @@ func findIntrospectionUse(m *state.KeyManager) string {
 	return ""
 }
 
-// canIntrospect reports whether a connector has a way to ask its server about a token.
-func canIntrospect(c Connector) bool {
+// CanIntrospect reports whether a connector has a way to ask its server about a token.
+func CanIntrospect(c Connector) bool {
 	if at, ok := c.(interface{ IntrospectionURL() string }); ok && at.IntrospectionURL() == "" {
 		return false
 	}
-	return is[Introspector](c)
+	return Implements[Introspector](c)
 }
 
 // checkAbilities refuses the settings that ask for something which the connector cannot do. A disabled key manager
@@ -37,9 +37,9 @@ func checkAbilities(m *state.KeyManager, c Connector) error {
 	use := findIntrospectionUse(m)
 	switch {
 	case m.GetDisabled():
-	case use != "" && !is[Introspector](c):
+	case use != "" && !Implements[Introspector](c):
 		return validation.Errorf(use, "this needs introspection, which the type %s does not have; let the server issue JWTs, and validate them here", m.GetType())
-	case use != "" && !canIntrospect(c):
+	case use != "" && !CanIntrospect(c):
 		return validation.Errorf(use, "this needs introspection, so set endpoints.introspect too")
 	case m.GetRegistration() && !MayRegister(m.GetType(), m.GetEndpoints().GetRegister()):
 		return validation.Errorf("registration", "creating clients needs endpoints.register; set that, or turn registration off")

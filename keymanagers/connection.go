@@ -25,8 +25,8 @@ const (
 // MaxSetting limits one value of a setting, in bytes. A private key fits.
 const MaxSetting = 16 << 10
 
-// needsConnector reports whether m enables a feature for which Keyraft must call that key manager's API.
-func needsConnector(m *state.KeyManager) bool {
+// NeedsConnector reports whether m enables a feature for which Keyraft must call that key manager's API.
+func NeedsConnector(m *state.KeyManager) bool {
 	managesClients := m.GetRegistration() || m.GetOutOfBand()
 	return managesClients || m.GetTokenGeneration() || findIntrospectionUse(m) != ""
 }
@@ -76,7 +76,7 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 		return validation.Errorf("client_certificate", "a plug-in makes its own calls; give it the certificate in one of its connection fields")
 	}
 
-	if needsConnector(m) {
+	if NeedsConnector(m) {
 		connector, err := r.buildConnector(v, vendor, m, settings)
 		if err != nil {
 			return err
@@ -88,7 +88,8 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 	return r.checkConstraints(v, old, m)
 }
 
-func settingOf(m *state.KeyManager, name string) *state.ConnectorSetting {
+// SettingOf returns the connection setting of m with this name, or nil.
+func SettingOf(m *state.KeyManager, name string) *state.ConnectorSetting {
 	all := m.GetConnection()
 	i := slices.IndexFunc(all, func(s *state.ConnectorSetting) bool { return s.GetName() == name })
 	if i < 0 {
@@ -101,7 +102,7 @@ func settingOf(m *state.KeyManager, name string) *state.ConnectorSetting {
 // if it is unset. old is the key manager before the update, or nil. An omitted secret keeps its old value.
 func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field) ([]string, error) {
 	at := "connection." + f.Name
-	input, before := settingOf(m, f.Name), settingOf(old, f.Name)
+	input, before := SettingOf(m, f.Name), SettingOf(old, f.Name)
 	values := input.GetValues()
 	switch {
 	case input == nil && f.Secret && before != nil:
@@ -112,7 +113,7 @@ func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field
 
 	values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" })
 	if len(values) == 0 {
-		if f.Required && needsConnector(m) {
+		if f.Required && NeedsConnector(m) {
 			return nil, validation.Errorf(at, "%s is needed: %s", f.displayLabel(), f.requiredHint())
 		}
 		return nil, nil
@@ -150,7 +151,7 @@ func (r *Registry) checkField(at string, f Field, values []string) error {
 		case len(f.Values) > 0 && !slices.Contains(f.Values, value):
 			return validation.Errorf(at, "one of %s", strings.Join(f.Values, ", "))
 		case f.Kind == KindURL:
-			if err := r.checkURL(at, value, true); err != nil {
+			if err := r.CheckURL(at, value, true); err != nil {
 				return err
 			}
 		case f.Kind == KindFlag && value != "true" && value != "false":
@@ -211,7 +212,7 @@ func checkConstraint(at string, c *state.FieldConstraint) error {
 	case len(values) != want:
 		return validation.Errorf(at, "%s needs %d value(s)", c.GetKind(), want)
 	case c.GetKind() == ConstraintRegex:
-		if _, err := regexp.Compile(anchorPattern(values[0])); err != nil || len(values[0]) > maxPattern {
+		if _, err := regexp.Compile(AnchorPattern(values[0])); err != nil || len(values[0]) > maxPattern {
 			return validation.Errorf(at, "an RE2 pattern of the whole value is needed, of at most %d bytes", maxPattern)
 		}
 		return nil
@@ -266,8 +267,8 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, input Set
 	out := Settings{}
 	for _, f := range vendor.Application {
 		values := input[f.Name]
-		if len(values) == 0 && f.Name == authMethod && m.GetType() == genericType {
-			values = settingOf(m, authMethod).GetValues()
+		if len(values) == 0 && f.Name == AuthMethod && m.GetType() == GenericType {
+			values = SettingOf(m, AuthMethod).GetValues()
 		}
 		if len(values) == 0 {
 			values = f.Default
@@ -341,7 +342,7 @@ func enforceConstraint(at string, all []*state.FieldConstraint, field string, va
 			return validation.Errorf(at, "your administrator allows %s to %s", limits[0], limits[1])
 		case kind == ConstraintEnum && !slices.Contains(limits, value):
 			return validation.Errorf(at, "your administrator allows one of %s", strings.Join(limits, ", "))
-		case kind == ConstraintRegex && !regexp.MustCompile(anchorPattern(limits[0])).MatchString(value):
+		case kind == ConstraintRegex && !regexp.MustCompile(AnchorPattern(limits[0])).MatchString(value):
 			return validation.Errorf(at, "your administrator allows only values that match %s", limits[0])
 		}
 	}

@@ -303,3 +303,13 @@ func (unmanagedError) Error() string {
 }
 
 func (unmanagedError) Unwrap() error { return ErrNoClient }
+
+// ErrNotTested is the result of a probe that has found no fault, but could not prove that the call works.
+var ErrNotTested = errors.New("this cannot be tested without changing something")
+
+// The steps of a check after which it tries a vendor's Remedies.
+const (
+	StepCredentials   = "token"
+	StepRegistration  = "registration"
+	StepIntrospection = "introspection"
+)

@@ -60,7 +60,7 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 			continue
 		}
 
-		values := slices.DeleteFunc(slices.Clone(settingOf(m, f.Name).GetValues()), func(value string) bool { return value == "" })
+		values := slices.DeleteFunc(slices.Clone(SettingOf(m, f.Name).GetValues()), func(value string) bool { return value == "" })
 		if len(values) == 0 {
 			values = f.Default
 		}
@@ -81,9 +81,9 @@ func sealLabel(m *state.KeyManager, field string) string {
 	return "key manager\x00" + m.GetTenant() + "\x00" + m.GetName() + "\x00" + field
 }
 
-// open decrypts s, a secret connection setting of key manager m. It fails if m now has URLs that the secret
+// OpenSetting decrypts s, a secret connection setting of key manager m. It fails if m now has URLs that the secret
 // was not stored for, so that the secret cannot be sent to another server.
-func (r *Registry) open(v *state.View, m *state.KeyManager, s *state.ConnectorSetting) ([]string, error) {
+func (r *Registry) OpenSetting(v *state.View, m *state.KeyManager, s *state.ConnectorSetting) ([]string, error) {
 	plain, err := r.boundSecrets().Open(v, sealLabel(m, s.GetName()), r.secretDestination(m), string(s.GetSealed()))
 	return settingValues(s.GetName(), plain, err)
 }
@@ -109,7 +109,8 @@ func settingValues(name string, plain []byte, err error) (values []string, _ err
 	return values, nil
 }
 
-func (r *Registry) seal(v *state.View, m *state.KeyManager, field string, values []string) ([]byte, error) {
+// SealSetting encrypts the values of a secret field, so that they open only while m has its present addresses.
+func (r *Registry) SealSetting(v *state.View, m *state.KeyManager, field string, values []string) ([]byte, error) {
 	plain, err := json.Marshal(values)
 	if err != nil {
 		return nil, err
@@ -121,13 +122,13 @@ func (r *Registry) seal(v *state.View, m *state.KeyManager, field string, values
 // sealUnlessKept returns the stored form of a secret that stays as it is, for the same servers, so that the record shows no change.
 // It seals any other. old may be nil.
 func (r *Registry) sealUnlessKept(v *state.View, old, m *state.KeyManager, field string, values []string) ([]byte, error) {
-	stored := settingOf(old, field)
+	stored := SettingOf(old, field)
 	if stored == nil || !r.secretDestination(old).IsSubsetOf(r.secretDestination(m)) {
-		return r.seal(v, m, field, values)
+		return r.SealSetting(v, m, field, values)
 	}
 
-	if kept, err := r.open(v, m, stored); err == nil && slices.Equal(kept, values) {
+	if kept, err := r.OpenSetting(v, m, stored); err == nil && slices.Equal(kept, values) {
 		return stored.GetSealed(), nil
 	}
-	return r.seal(v, m, field, values)
+	return r.SealSetting(v, m, field, values)
 }

@@ -19,14 +19,14 @@ import (
 const (
 	maxMetadata = 256 << 10 // bytes; Keycloak's document has some 7 KB
 	wellKnown   = "/.well-known/"
-	genericType = "oidc"
+	GenericType = "oidc"
 
-	openIDDocument = wellKnown + "openid-configuration"
+	OpenIDDocument = wellKnown + "openid-configuration"
 	oauthDocument  = wellKnown + "oauth-authorization-server"
 )
 
-// metadata holds the fields read from a discovery document (OpenID Connect Discovery §3, RFC 8414 §2).
-type metadata struct {
+// Metadata holds the fields read from a discovery document (OpenID Connect Discovery §3, RFC 8414 §2).
+type Metadata struct {
 	Issuer     string   `json:"issuer"`
 	Token      string   `json:"token_endpoint"`
 	Authorize  string   `json:"authorization_endpoint"`
@@ -40,14 +40,14 @@ type metadata struct {
 	// AccessTokenIssuer is the iss of the access tokens of AD FS, whose Issuer is only that of its ID tokens.
 	AccessTokenIssuer string `json:"access_token_issuer"`
 	// MutualTLS holds the endpoints for a client with a certificate (RFC 8705 §5).
-	MutualTLS *metadata `json:"mtls_endpoint_aliases"`
+	MutualTLS *Metadata `json:"mtls_endpoint_aliases"`
 
-	other *metadata // the document of the other standard, or nil
+	Other *Metadata `json:"-"` // the document of the other standard, or nil
 }
 
-// useMutualTLS replaces the endpoints that have an alias, if the settings t have a client certificate. Only
+// UseMutualTLS replaces the endpoints that have an alias, if the settings t have a client certificate. Only
 // applications call userinfo, so that stays.
-func (m *metadata) useMutualTLS(t *state.ServerTLS) {
+func (m *Metadata) UseMutualTLS(t *state.ServerTLS) {
 	if alias := m.MutualTLS; alias != nil && len(t.GetClientCertificate()) > 0 {
 		m.Token = cmp.Or(alias.Token, m.Token)
 		m.Introspect = cmp.Or(alias.Introspect, m.Introspect)
@@ -103,12 +103,12 @@ func (r *Registry) discoverWith(ctx context.Context, v *state.View, location, ki
 	if location == "" {
 		return nil, validation.Errorf("url", "the issuer, or the URL of the discovery document, is needed")
 	}
-	if err := r.checkURL("url", location, true); err != nil {
+	if err := r.CheckURL("url", location, true); err != nil {
 		return nil, err
 	}
 
-	d := &Discovered{Recognised: r.detectVendor(location)}
-	vendor, ok := r.Vendor(cmp.Or(kind, d.Recognised, genericType))
+	d := &Discovered{Recognised: r.DetectVendor(location)}
+	vendor, ok := r.Vendor(cmp.Or(kind, d.Recognised, GenericType))
 	if !ok {
 		return nil, validation.Errorf("type", "%s", r.typeHint(kind))
 	}
@@ -123,12 +123,12 @@ func (r *Registry) discoverWith(ctx context.Context, v *state.View, location, ki
 	}
 
 	plain := *m
-	m.useMutualTLS(draft.GetTls())
+	m.UseMutualTLS(draft.GetTls())
 	if oauth.IsIssuerTemplate(m.Issuer) {
 		d.addWarning("issuer: %s", oauth.TemplateAdvice)
 	}
 	if d.Recognised != "" && d.Recognised != vendor.Type {
-		d.addWarning("%s", r.vendorHint(d.Recognised))
+		d.addWarning("%s", r.VendorHint(d.Recognised))
 	}
 
 	d.KeyManager = &state.KeyManager{
@@ -165,7 +165,7 @@ func (d *Discovered) addWarning(format string, args ...any) {
 
 // reviewMetadata adds warnings to d if the discovery document m has a wrong issuer or lacks features. place
 // is the URL used for discovery. It also removes from d the endpoints that this node may not call.
-func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
+func (d *Discovered) reviewMetadata(r *Registry, place string, m *Metadata) {
 	belowIssuer := strings.HasPrefix(place, strings.TrimSuffix(m.Issuer, "/")+wellKnown)
 	if place != m.Issuer && !belowIssuer && !strings.Contains(place, oauthDocument) {
 		d.addWarning("the server's issuer is %q, which does not match the document's location (RFC 8414 §3.3); make sure that its tokens have this iss", m.Issuer)
@@ -179,7 +179,7 @@ func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 		{"token", &e.Token}, {"introspect", &e.Introspect}, {"revoke", &e.Revoke}, {"userinfo", &e.Userinfo},
 		{"register", &e.Register}, {"jwks", &e.Jwks},
 	} {
-		if err := r.checkURL("endpoints."+at.name, *at.url, true); err != nil {
+		if err := r.CheckURL("endpoints."+at.name, *at.url, true); err != nil {
 			d.addWarning("endpoints.%s was left out: %v", at.name, err)
 			*at.url = ""
 		}
@@ -190,15 +190,15 @@ func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 		d.KeyManager.Certificates = ""
 		d.addWarning("the server publishes no usable key set; give certificates, or turn self_validate_jwt off")
 	}
-	if d.KeyManager.Type == genericType && e.Register == "" {
+	if d.KeyManager.Type == GenericType && e.Register == "" {
 		d.KeyManager.Registration = false
 		d.addWarning("the server publishes no registration endpoint (RFC 7591), so developers must map existing clients; if it has one, set endpoints.register and registration")
 	}
 }
 
-// detectVendor guesses a key manager's product from the URL of its server (place). It returns the key manager
+// DetectVendor guesses a key manager's product from the URL of its server (place). It returns the key manager
 // type of that product, or "" if the URL matches no known product.
-func (r *Registry) detectVendor(place string) string {
+func (r *Registry) DetectVendor(place string) string {
 	i := slices.IndexFunc(r.cfg.Vendors, func(v Vendor) bool { return v.Recognises != nil && v.Recognises(place) })
 	if i < 0 {
 		return ""
@@ -206,14 +206,15 @@ func (r *Registry) detectVendor(place string) string {
 	return r.cfg.Vendors[i].Type
 }
 
-func (r *Registry) vendorHint(kind string) string {
+// VendorHint advises an administrator of the connector for the product that DetectVendor has found.
+func (r *Registry) VendorHint(kind string) string {
 	v, _ := r.Vendor(kind)
 	return fmt.Sprintf("this is the URL of %s; its connector (type %s) can do more there", v.DisplayName, v.Type)
 }
 
 // fetchMetadata fetches a server's discovery documents, and returns the URL of the first and the content of all.
 // `place` is either a document's URL or an issuer. Many servers name some endpoints in only one document.
-func fetchMetadata(ctx context.Context, client *outbound.Client, place string) (at string, m *metadata, err error) {
+func fetchMetadata(ctx context.Context, client *outbound.Client, place string) (at string, m *Metadata, err error) {
 	tries := []string{place}
 	if !strings.Contains(place, wellKnown) {
 		tries = documentsOf(place)
@@ -249,7 +250,7 @@ func suggestKeycloakIssuer(ctx context.Context, client *outbound.Client, place s
 
 	for _, name := range slices.Compact([]string{cmp.Or(realm, "master"), "master"}) {
 		for _, start := range []string{root, root + "/auth"} {
-			m, err := readMetadata(ctx, client, start+"/realms/"+name+openIDDocument)
+			m, err := readMetadata(ctx, client, start+"/realms/"+name+OpenIDDocument)
 			switch {
 			case err != nil || !strings.HasSuffix(m.Issuer, "/realms/"+name):
 			case name == realm:
@@ -266,7 +267,7 @@ func suggestKeycloakIssuer(ctx context.Context, client *outbound.Client, place s
 // the latter's name after the issuer's path, where many servers have it.
 func documentsOf(issuer string) []string {
 	base := strings.TrimSuffix(issuer, "/")
-	places := []string{base + openIDDocument}
+	places := []string{base + OpenIDDocument}
 	if u, err := url.Parse(base); err == nil && u.Path != "" {
 		u.Path = oauthDocument + u.Path
 		u.RawPath = ""
@@ -278,7 +279,7 @@ func documentsOf(issuer string) []string {
 // addOtherDocument completes m, which was read at the URL at, from the same issuer's document of the other standard.
 // With preferOAuth, the registration endpoint of RFC 8414 wins, because that of OpenID Connect is only for clients
 // that sign users in.
-func addOtherDocument(ctx context.Context, client *outbound.Client, m *metadata, at string, preferOAuth bool) {
+func addOtherDocument(ctx context.Context, client *outbound.Client, m *Metadata, at string, preferOAuth bool) {
 	places := documentsOf(m.Issuer)
 	if !slices.Contains(places, at) {
 		return
@@ -296,7 +297,7 @@ func addOtherDocument(ctx context.Context, client *outbound.Client, m *metadata,
 			continue
 		}
 
-		m.other = other
+		m.Other = other
 		if preferOAuth {
 			m.Register, other.Register = other.Register, m.Register
 		}
@@ -308,14 +309,14 @@ func addOtherDocument(ctx context.Context, client *outbound.Client, m *metadata,
 		m.Register = cmp.Or(m.Register, other.Register)
 		m.JWKS = cmp.Or(m.JWKS, other.JWKS)
 		m.MutualTLS = cmp.Or(m.MutualTLS, other.MutualTLS)
-		m.GrantTypes = union(m.GrantTypes, other.GrantTypes)
-		m.Scopes = union(m.Scopes, other.Scopes)
+		m.GrantTypes = Union(m.GrantTypes, other.GrantTypes)
+		m.Scopes = Union(m.Scopes, other.Scopes)
 		return
 	}
 }
 
-// union returns the values of all lists in their order, each once.
-func union(lists ...[]string) (all []string) {
+// Union returns the values of all lists in their order, each once.
+func Union(lists ...[]string) (all []string) {
 	seen := map[string]bool{}
 	for _, value := range slices.Concat(lists...) {
 		if !seen[value] {
@@ -325,7 +326,7 @@ func union(lists ...[]string) (all []string) {
 	return all
 }
 
-func readMetadata(ctx context.Context, client *outbound.Client, at string) (*metadata, error) {
+func readMetadata(ctx context.Context, client *outbound.Client, at string) (*Metadata, error) {
 	body, err := client.Get(ctx, at, maxMetadata)
 	if err != nil {
 		return nil, err
@@ -334,8 +335,8 @@ func readMetadata(ctx context.Context, client *outbound.Client, at string) (*met
 }
 
 // decodeMetadata decodes a discovery document. The error wraps outbound.ErrResponse.
-func decodeMetadata(body []byte) (*metadata, error) {
-	m := &metadata{}
+func decodeMetadata(body []byte) (*Metadata, error) {
+	m := &Metadata{}
 	if err := outbound.DecodeDocument(body, m); err != nil {
 		return nil, err
 	}
@@ -357,4 +358,20 @@ func withoutImplicit(grants []string) []string {
 		return rest
 	}
 	return grants
+}
+
+// ReadDiscovery reads the discovery document at url, and completes it from that of the other standard. The response is nil if the
+// document could not be fetched, and is returned with the error if it could not be decoded.
+func ReadDiscovery(ctx context.Context, client *outbound.Client, url string) (*outbound.Response, *Metadata, error) {
+	resp, err := client.GetDocument(ctx, outbound.JSON, url, maxMetadata, outbound.Access{})
+	if err != nil {
+		return nil, nil, outbound.Explain(url, err)
+	}
+	doc, err := decodeMetadata(resp.Body)
+	if err != nil {
+		return resp, nil, outbound.Explain(url, err)
+	}
+
+	addOtherDocument(ctx, client, doc, url, false)
+	return resp, doc, nil
 }

@@ -50,21 +50,26 @@ func ProveSecret(ctx context.Context, connector Connector, c Client) (Evidence, 
 // trySecretAnywhere is TrySecret with the secret in the header and in the form, since a server may register one place
 // and take only the other.
 func trySecretAnywhere(ctx context.Context, connector Connector, c Client) (Evidence, error) {
-	if c.usesSecret() && is[Challenger](connector) {
+	if c.UsesSecret() && Implements[Challenger](connector) {
 		c.Settings = maps.Clone(c.Settings)
-		delete(c.Settings, authMethod)
+		delete(c.Settings, AuthMethod)
 	}
 	return TrySecret(ctx, connector, c)
 }
 
+// The setting that says how a client authenticates, and its values for a secret.
 const (
-	authMethod     = "token_endpoint_auth_method"
-	secretInHeader = "client_secret_basic"
-	secretInForm   = "client_secret_post"
+	AuthMethod     = "token_endpoint_auth_method"
+	SecretInHeader = "client_secret_basic"
+	SecretInForm   = "client_secret_post"
 )
 
-func (c Client) usesSecret() bool {
-	return c.Secret != "" && slices.Contains([]string{"", secretInHeader, secretInForm}, c.Settings.Get(authMethod))
+// MachineGrant is the grant type by which a client gets a token for itself.
+const MachineGrant = "client_credentials"
+
+// UsesSecret reports whether the client authenticates by sending its secret.
+func (c Client) UsesSecret() bool {
+	return c.Secret != "" && slices.Contains([]string{"", SecretInHeader, SecretInForm}, c.Settings.Get(AuthMethod))
 }
 
 // tokenChallenges returns requests for a token: without scopes, and with the client's, because some servers need one.
@@ -88,7 +93,7 @@ func tokenChallenges(connector Connector, c Client) (all []Challenge) {
 }
 
 func trySecret(ctx context.Context, connector Connector, c Client, doubtsToken bool) (Evidence, error) {
-	if !c.usesSecret() {
+	if !c.UsesSecret() {
 		return SecretUnknown, nil
 	}
 
@@ -106,28 +111,28 @@ func trySecret(ctx context.Context, connector Connector, c Client, doubtsToken b
 			if !doubtsToken {
 				return SecretWorks, nil
 			}
-			if control := try(ctx, seal.NewSecret()); control == nil || isOutage(ctx, control) {
+			if control := try(ctx, seal.NewSecret()); control == nil || IsOutage(ctx, control) {
 				return SecretUnknown, control
 			}
 			return SecretWorks, nil
-		case isOutage(ctx, answer) && (found == SecretUnknown || !HasStatus(answer, http.StatusInternalServerError)):
+		case IsOutage(ctx, answer) && (found == SecretUnknown || !HasStatus(answer, http.StatusInternalServerError)):
 			return SecretUnknown, answer
-		case isOutage(ctx, answer): // some servers stumble over a made-up grant
+		case IsOutage(ctx, answer): // some servers stumble over a made-up grant
 			return found, nil
-		case answer == nil || slices.Contains(grantErrors, codeOf(answer)):
+		case answer == nil || slices.Contains(grantErrors, CodeOf(answer)):
 			control := try(ctx, seal.NewSecret())
-			if isOutage(ctx, control) {
+			if IsOutage(ctx, control) {
 				return SecretUnknown, control
 			}
-			if refusesClient(control) && (answer == nil || codeOf(answer) != codeOf(control)) {
+			if RefusesClient(control) && (answer == nil || CodeOf(answer) != CodeOf(control)) {
 				return SecretWorks, nil
 			}
 		}
 
-		lacksGrant := i < tokenCalls && len(c.GrantTypes) > 0 && !slices.Contains(c.GrantTypes, machineGrant)
+		lacksGrant := i < tokenCalls && len(c.GrantTypes) > 0 && !slices.Contains(c.GrantTypes, MachineGrant)
 		switch {
 		case lacksGrant || !errors.Is(answer, ErrCredentials):
-		case codeOf(answer) == "invalid_client":
+		case CodeOf(answer) == "invalid_client":
 			found = SecretRefused
 		case found == SecretUnknown:
 			found = SecretBlocked
@@ -136,21 +141,22 @@ func trySecret(ctx context.Context, connector Connector, c Client, doubtsToken b
 	return found, nil
 }
 
-func codeOf(err error) string {
+// CodeOf returns the error code that a key manager has answered, or "".
+func CodeOf(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return ""
 }
 
-// refusesClient reports whether err can be the answer to wrong credentials. Keycloak, Entra ID and Gitea also use
+// RefusesClient reports whether err can be the answer to wrong credentials. Keycloak, Entra ID and Gitea also use
 // unauthorized_client for that.
-func refusesClient(err error) bool {
-	return errors.Is(err, ErrCredentials) || codeOf(err) == "unauthorized_client"
+func RefusesClient(err error) bool {
+	return errors.Is(err, ErrCredentials) || CodeOf(err) == "unauthorized_client"
 }
 
-// isOutage reports whether a call has failed without a decision of the server.
-func isOutage(ctx context.Context, err error) bool {
+// IsOutage reports whether a call has failed without a decision of the server.
+func IsOutage(ctx context.Context, err error) bool {
 	return err != nil && ctx.Err() != nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy)
 }
 
@@ -165,11 +171,11 @@ var (
 // have been replaced. The error wraps ErrStillThere, ErrUnconfirmed or a connector's error. To repeat the call, keep
 // c.SecretWorked, which it sets.
 func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
-	if is[StandIn](connector) {
+	if Implements[StandIn](connector) {
 		return connector.Delete(ctx, *c)
 	}
 
-	if !c.SecretWorked && !is[Lister](connector) { // an admin API can tell by itself that a client is gone
+	if !c.SecretWorked && !Implements[Lister](connector) { // an admin API can tell by itself that a client is gone
 		before, err := trySecretAnywhere(ctx, connector, *c)
 		if HasStatus(err, 0) { // the deletion would only wait as long again
 			return err
@@ -178,7 +184,7 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 	}
 
 	answer := connector.Delete(ctx, *c)
-	if isOutage(ctx, answer) {
+	if IsOutage(ctx, answer) {
 		return answer
 	}
 
@@ -206,7 +212,7 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 		return withAnswer(fmt.Errorf("%w, and %s; look for it there", ErrUnconfirmed, explainDoubt(*c, secret)), answer)
 	}
 
-	if prober, ok := connector.(Prober); ok && is[Lister](connector) { // its "not found" counts if the admin API is really there
+	if prober, ok := connector.(Prober); ok && Implements[Lister](connector) { // its "not found" counts if the admin API is really there
 		if err := prober.ProbeConnection(ctx); !errors.Is(err, ErrNotTested) {
 			return err
 		}
@@ -217,7 +223,7 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 // explainDoubt says why a client's secret does not show that the client is gone.
 func explainDoubt(c Client, secret Evidence) string {
 	switch {
-	case !c.usesSecret():
+	case !c.UsesSecret():
 		return "Keyraft has no secret of it to try"
 	case secret == SecretRefused:
 		return "its secret was refused even before the deletion, so it may have another"
@@ -237,7 +243,7 @@ func IsLost(ctx context.Context, connector Connector, c Client, readErr error) (
 	if !errors.Is(readErr, ErrNoClient) {
 		return false, readErr
 	}
-	if is[Lister](connector) { // an admin API knows
+	if Implements[Lister](connector) { // an admin API knows
 		return true, nil
 	}
 	secret, err := trySecretAnywhere(ctx, connector, c)
@@ -295,7 +301,7 @@ func RenewSecret(ctx context.Context, connector Connector, c Client) (Client, er
 	switch answer.Secret = FindNewSecret(ctx, connector, c, answer); {
 	case answer.Secret != "":
 		return answer, nil
-	case isOutage(ctx, err):
+	case IsOutage(ctx, err):
 		return answer, err
 	}
 	return answer, ErrNoRotation

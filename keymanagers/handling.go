@@ -27,12 +27,12 @@ const (
 // ownTokens is the pattern of the built-in key manager's opaque access tokens.
 const ownTokens = `kr1_[A-Za-z0-9_-]{59}`
 
-// anchorPattern wraps a regular expression so that it must match the whole input.
-func anchorPattern(p string) string { return `\A(?:` + p + `)\z` }
+// AnchorPattern wraps a regular expression so that it must match the whole input.
+func AnchorPattern(p string) string { return `\A(?:` + p + `)\z` }
 
-// checkHandling sorts and validates m's token_handling rules, which decide whether a token comes from the key
+// CheckHandling sorts and validates m's token_handling rules, which decide whether a token comes from the key
 // manager m. It rejects a rule that could also match the tokens of another key manager of the same tenant.
-func (r *Registry) checkHandling(v *state.View, _, m *state.KeyManager) error {
+func (r *Registry) CheckHandling(v *state.View, _, m *state.KeyManager) error {
 	const at = "token_handling"
 	all := m.GetTokenHandling()
 	if len(all) > maxHandling {

@@ -66,6 +66,9 @@ func withPurpose(ctx context.Context, p purpose) context.Context {
 	return context.WithValue(ctx, purposeKey{}, p)
 }
 
+// ForDiagnosis returns a context whose calls are made for a check, unless they have a purpose already.
+func ForDiagnosis(ctx context.Context) context.Context { return withPurpose(ctx, forDiagnosis) }
+
 func purposeOf(ctx context.Context) purpose {
 	p, _ := ctx.Value(purposeKey{}).(purpose)
 	return p

@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // ErrNoIntrospection means that Keyraft does not support token introspection for this type of key manager.
@@ -65,7 +66,7 @@ func (r *Registry) introspect(ctx context.Context, v *state.View, m *state.KeyMa
 	if err != nil || !info.Active {
 		return nil, "", err
 	}
-	form := PublishedManager(m, nil, r.ClaimsOf)
+	form := gatewayform.Manager(m, nil, r.VendorReading)
 	return readResponse(form.BuildRules().Claims, info.Claims, token)
 }
 
@@ -73,8 +74,8 @@ func (r *Registry) introspect(ctx context.Context, v *state.View, m *state.KeyMa
 // some servers allow only a few calls a minute.
 type answersKey struct{}
 
-// withAnswers returns a context, for one goroutine, in which each token is introspected only once for each connection.
-func withAnswers(ctx context.Context) context.Context {
+// WithAnswers returns a context, for one goroutine, in which each token is introspected only once for each connection.
+func WithAnswers(ctx context.Context) context.Context {
 	return context.WithValue(ctx, answersKey{}, map[string]Introspection{})
 }
 
@@ -85,7 +86,8 @@ func askOnce(ctx context.Context, server Introspector, m *state.KeyManager, toke
 		return server.IntrospectToken(ctx, token)
 	}
 
-	key := toJSON([]any{token, m.GetEndpoints().GetIntrospect(), connectionOf(m)})
+	question, _ := json.Marshal([]any{token, m.GetEndpoints().GetIntrospect(), ConnectionOf(m)})
+	key := string(question)
 	if _, ok := answers[key]; !ok {
 		found, err := server.IntrospectToken(ctx, token)
 		if err != nil {

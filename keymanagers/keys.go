@@ -38,7 +38,7 @@ const (
 	// runLimit is how long one run keeps starting fetches. The rest wait for the next run, so one tenant's
 	// slow servers do not delay other tenants.
 	runLimit  = 10 * time.Second
-	maxKeySet = 128 << 10 // bytes
+	MaxKeySet = 128 << 10 // bytes
 )
 
 // TopicKeys names the node-to-node request that asks the leader to refetch a key manager's JWKS.
@@ -243,7 +243,7 @@ func (k *Keys) fetchKeySet(ctx context.Context, v *state.View, m *state.KeyManag
 // download fetches m's JWKS into s, and schedules the next fetch.
 func (k *Keys) download(ctx context.Context, v *state.View, m *state.KeyManager, s *keySet) error {
 	url := KeysURL(m)
-	body, err := k.cfg.Fetch(ctx, v, m, maxKeySet)
+	body, err := k.cfg.Fetch(ctx, v, m, MaxKeySet)
 	if err == nil {
 		body, err = k.reduceKeySet(url, s, body)
 	}

@@ -104,7 +104,7 @@ func FuzzDiscovery(f *testing.F) {
 	}))
 	f.Cleanup(s.Close)
 	calls := outbound.New(outbound.Config{Loopback: true})
-	r := &Registry{cfg: RegistryConfig{Outbound: calls, Vendors: []Vendor{{Type: genericType}}}}
+	r := &Registry{cfg: RegistryConfig{Outbound: calls, Vendors: []Vendor{{Type: GenericType}}}}
 
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		body = answer
@@ -125,7 +125,7 @@ func FuzzDiscovery(f *testing.F) {
 		}
 
 		for _, check := range []func(*state.View, *state.KeyManager, *state.KeyManager) error{r.checkNames,
-			r.checkEndpoints, r.checkKeys, r.checkClaims} {
+			r.CheckEndpoints, r.CheckKeys, r.checkClaims} {
 			var field *validation.FieldError
 			if err := check(nil, nil, m); err != nil && !errors.As(err, &field) && !errors.As(err, &target) {
 				t.Fatalf("%T: %v", err, err)

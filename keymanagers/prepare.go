@@ -16,12 +16,12 @@ type Preparer interface {
 
 // UpdatesScopes reports whether AddScopes works at the key manager m.
 func (v Vendor) UpdatesScopes(m *state.KeyManager) bool {
-	return v.AddsScopesByUpdate != nil && v.AddsScopesByUpdate(connectionOf(m))
+	return v.AddsScopesByUpdate != nil && v.AddsScopesByUpdate(ConnectionOf(m))
 }
 
 // MayUpdateScopes reports whether AddScopesField would turn AddScopes on at m, and no administrator has decided about it.
 func (v Vendor) MayUpdateScopes(m *state.KeyManager) bool {
-	return v.AddsScopesByUpdate != nil && !v.UpdatesScopes(m) && settingOf(m, AddScopesField) == nil
+	return v.AddsScopesByUpdate != nil && !v.UpdatesScopes(m) && SettingOf(m, AddScopesField) == nil
 }
 
 // AbilitiesAt returns Abilities, and those that depend on the settings of the key manager m.
@@ -70,6 +70,6 @@ const RegistrationMembersField = "registration_members"
 
 // TokenParameters returns the parameters that an administrator has set for the token requests of m's keys.
 func TokenParameters(m *state.KeyManager) url.Values {
-	form, _ := url.ParseQuery(connectionOf(m).Get(TokenParametersField)) // its connector has checked it
+	form, _ := url.ParseQuery(ConnectionOf(m).Get(TokenParametersField)) // its connector has checked it
 	return form
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // Reading says how a key manager's tokens are read.
@@ -18,13 +19,10 @@ const maxReadingList = 16
 // DefaultReading returns how the vendor's tokens are read unless a key manager says otherwise.
 func (v Vendor) DefaultReading() Reading { return v.Reading.Or(verify.StandardReading()) }
 
-// ReadingOf returns how m's tokens are read. Where m says nothing, the vendor's values count.
-func ReadingOf(m *state.KeyManager, vendor Vendor) Reading {
-	return Reading{
-		ClientClaims: m.GetClientClaims(), UserClaims: m.GetUserClaims(), SubjectClaim: m.GetSubjectClaim(), ScopeClaims: m.GetScopeClaims(),
-		UserMarks: m.GetUserMarks(), ClientMarks: m.GetClientMarks(), AccessTokenMarks: m.GetAccessTokenMarks(),
-		DefaultAudience: m.GetDefaultAudience(), FixedTokenLifetime: m.GetFixedTokenLifetime(),
-	}.Or(vendor.DefaultReading())
+// VendorReading implements gatewayform.VendorReading. An unknown type differs in nothing.
+func (r *Registry) VendorReading(vendor string) Reading {
+	v, _ := r.Vendor(vendor)
+	return v.Reading
 }
 
 // SetReading stores a copy of r in m.
@@ -40,20 +38,20 @@ func SetReading(m *state.KeyManager, r Reading) {
 	m.FixedTokenLifetime = r.FixedTokenLifetime
 }
 
-// checkReading fills in the connector's values, so that the record says in full how its tokens are read, and checks the result.
-func (r *Registry) checkReading(m *state.KeyManager) error {
-	SetReading(m, ReadingOf(m, r.ClaimsOf(m.GetType())))
+// CheckReading fills in the connector's values, so that the record says in full how its tokens are read, and checks the result.
+func (r *Registry) CheckReading(m *state.KeyManager) error {
+	SetReading(m, gatewayform.Reading(m, r.VendorReading(m.GetType())))
 
 	const names, marks = "names of claims", "marks, each a claim's name or claim=value"
-	isAudience := func(text string) bool { return text != "" && len(text) <= maxIssuer && isPlainText(text) }
+	isAudience := func(text string) bool { return text != "" && len(text) <= MaxIssuer && IsPlainText(text) }
 	for _, list := range []struct {
 		field, what string
 		values      []string
 		isValid     func(string) bool
 	}{
-		{"client_claims", names, m.GetClientClaims(), claimName},
-		{"user_claims", names, m.GetUserClaims(), claimName},
-		{"scope_claims", names, m.GetScopeClaims(), claimName},
+		{"client_claims", names, m.GetClientClaims(), IsClaimName},
+		{"user_claims", names, m.GetUserClaims(), IsClaimName},
+		{"scope_claims", names, m.GetScopeClaims(), IsClaimName},
 		{"user_marks", marks, m.GetUserMarks(), isMark},
 		{"client_marks", marks, m.GetClientMarks(), isMark},
 		{"access_token_marks", marks, m.GetAccessTokenMarks(), isMark},
@@ -70,7 +68,7 @@ func (r *Registry) checkReading(m *state.KeyManager) error {
 	switch subject := m.GetSubjectClaim(); {
 	case subject == state.NoUserClaims:
 		return validation.Errorf("subject_claim", "if its tokens name no user, set user_claims to %s instead", state.NoUserClaims)
-	case subject != "" && !claimName(subject):
+	case subject != "" && !IsClaimName(subject):
 		return validation.Errorf("subject_claim", "the name of a claim, of at most %d bytes", maxClaim)
 	case !m.NamesUsers() && len(m.GetUserClaims()) > 1:
 		return validation.Errorf("user_claims", "either names of claims, or only %s", state.NoUserClaims)
@@ -82,5 +80,5 @@ func (r *Registry) checkReading(m *state.KeyManager) error {
 
 func isMark(mark string) bool {
 	name, value, hasValue := strings.Cut(mark, "=")
-	return claimName(name) && (!hasValue || value != "" && len(value) <= maxClaim && isPlainText(value))
+	return IsClaimName(name) && (!hasValue || value != "" && len(value) <= maxClaim && IsPlainText(value))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // habit is a token in the form that a server gives it, and what a key manager of the type oidc makes of it at the time 1000.
@@ -174,7 +175,7 @@ var habits = []habit{
 func (h habit) read(t *testing.T) (*verify.Claims, error) {
 	m := &state.KeyManager{Name: "other", Type: "oidc"}
 	SetReading(m, h.settings)
-	form, token := PublishedManager(m, nil, nil), "opaque"
+	form, token := gatewayform.Manager(m, nil, nil), "opaque"
 	rules := form.BuildRules()
 
 	if encode := base64.RawURLEncoding.EncodeToString; h.jwt != "" {
@@ -182,7 +183,8 @@ func (h habit) read(t *testing.T) (*verify.Claims, error) {
 		if h.typ != "" {
 			header["typ"] = h.typ
 		}
-		token = encode([]byte(toJSON(header))) + "." + encode([]byte(h.jwt)) + ".c2ln"
+		text, _ := json.Marshal(header)
+		token = encode(text) + "." + encode([]byte(h.jwt)) + ".c2ln"
 	}
 
 	if h.answer != "" {

@@ -20,8 +20,8 @@ import (
 // maxConnectors is the size of the connector cache. An evicted connector is rebuilt on demand.
 const maxConnectors = 4096
 
-// draftGeneration marks a record with connection settings that are only being tried. Its connector is not cached.
-const draftGeneration = math.MaxUint64
+// DraftGeneration marks a record with connection settings that are only being tried. Its connector is not cached.
+const DraftGeneration = math.MaxUint64
 
 // RegistryConfig configures key manager validation and the connector cache. Only Vendors is optional.
 type RegistryConfig struct {
@@ -153,7 +153,7 @@ func residentEndpoints(issuer string) *state.KeyManagerEndpoints {
 // ConnectorFor returns a key manager's connector, which is cached until the key manager changes. An invalid
 // setting gives a *validation.FieldError.
 func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, error) {
-	if m.GetGeneration() == draftGeneration {
+	if m.GetGeneration() == DraftGeneration {
 		return r.newConnector(v, m)
 	}
 
@@ -218,7 +218,7 @@ func (r *Registry) newConnector(v *state.View, m *state.KeyManager) (Connector, 
 		values := s.GetValues()
 		if len(s.GetSealed()) > 0 {
 			var err error
-			if values, err = r.open(v, m, s); err != nil {
+			if values, err = r.OpenSetting(v, m, s); err != nil {
 				return nil, err
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 var errRevoked = errors.New("it was revoked; get a new token from its issuer")
@@ -89,7 +90,7 @@ func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *v
 // ReadTargets applies the claim mappings of the key manager m to one of its JWTs, as a gateway does. The JWT may also be an ID
 // token, whose audience names its client.
 func (r *Registry) ReadTargets(m *state.KeyManager, claims *verify.Claims) verify.Claims {
-	published := PublishedManager(m, nil, r.ClaimsOf)
+	published := gatewayform.Manager(m, nil, r.VendorReading)
 	read := *claims
 	if _, err := published.BuildRules().Claims.Apply(&read); err != nil { // with a malformed claim, only the token's names count
 		read.Scope = ""

@@ -15,11 +15,12 @@ func (v Vendor) Abilities() []string {
 		name string
 		has  bool
 	}{
-		{"rotate_secret", is[SecretRotator](v.Prototype)}, {"secrets", is[SecretKeeper](v.Prototype)},
-		{"token", is[TokenIssuer](v.Prototype)}, {"introspect", is[Introspector](v.Prototype)}, {"revoke", is[TokenRevoker](v.Prototype)},
-		{"scopes", is[ScopeRegistrar](v.Prototype)}, {"list", is[Lister](v.Prototype)}, {"probe", is[Prober](v.Prototype)},
-		{"add_scopes", is[Preparer](v.Prototype) || v.AddsScopesByUpdate != nil && v.AddsScopesByUpdate(nil)},
-		{"add_audiences", is[Preparer](v.Prototype)},
+		{"rotate_secret", Implements[SecretRotator](v.Prototype)}, {"secrets", Implements[SecretKeeper](v.Prototype)},
+		{"token", Implements[TokenIssuer](v.Prototype)}, {"introspect", Implements[Introspector](v.Prototype)},
+		{"revoke", Implements[TokenRevoker](v.Prototype)}, {"scopes", Implements[ScopeRegistrar](v.Prototype)},
+		{"list", Implements[Lister](v.Prototype)}, {"probe", Implements[Prober](v.Prototype)},
+		{"add_scopes", Implements[Preparer](v.Prototype) || v.AddsScopesByUpdate != nil && v.AddsScopesByUpdate(nil)},
+		{"add_audiences", Implements[Preparer](v.Prototype)},
 	} {
 		if ability.has {
 			out = append(out, ability.name)
@@ -28,13 +29,14 @@ func (v Vendor) Abilities() []string {
 	return out
 }
 
-func is[T any](c Connector) bool {
+// Implements reports whether a connector has the optional interface T.
+func Implements[T any](c Connector) bool {
 	_, ok := c.(T)
 	return ok
 }
 
-// connectionOf returns the settings of m's connection, without secrets.
-func connectionOf(m *state.KeyManager) Settings {
+// ConnectionOf returns the settings of m's connection, without secrets.
+func ConnectionOf(m *state.KeyManager) Settings {
 	connection := Settings{}
 	for _, s := range m.GetConnection() {
 		connection[s.GetName()] = s.GetValues()
@@ -47,7 +49,7 @@ func (v Vendor) CheckOpenToDevelopers(m *state.KeyManager) error {
 	if v.CheckForDevelopers == nil {
 		return nil
 	}
-	return v.CheckForDevelopers(connectionOf(m), m.GetEndpoints().GetRegister())
+	return v.CheckForDevelopers(ConnectionOf(m), m.GetEndpoints().GetRegister())
 }
 
 // DefaultSignalsScope lets a client manage a server's Shared Signals streams, and read their events about all users.
@@ -56,7 +58,7 @@ const DefaultSignalsScope = "ssf.read ssf.manage"
 // CheckUnprivileged returns a *validation.FieldError if a client at the key manager m would have a scope or a setting
 // that only m's administrators may choose.
 func (v Vendor) CheckUnprivileged(m *state.KeyManager, scopes []string, settings Settings) error {
-	connection := connectionOf(m)
+	connection := ConnectionOf(m)
 	for _, f := range v.Application {
 		if f.Scopes {
 			scopes = slices.Concat(scopes, settings[f.Name])

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // side is a tenant's state before or after the writes.
@@ -76,7 +76,7 @@ func (s *side) readVersion(name string) (*version, error) {
 		return &version{side: s}, err
 	}
 
-	rules := new(keymanagers.PublishedAPI(api)).BuildRules()
+	rules := new(gatewayform.API(api)).BuildRules()
 	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{rules}}); err != nil { // only then can it check paths
 		return &version{side: s}, err
 	}

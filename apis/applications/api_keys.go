@@ -7,9 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -19,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // APIKeys manages the API keys of applications (ADR 36). It is safe for concurrent use. Its methods return the
@@ -132,7 +131,7 @@ func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*N
 
 	sum := sha256.Sum256([]byte(text))
 	k.Hash = sum[:]
-	k.Id = hashOf(k).ID()
+	k.Id = gatewayform.APIKeyHash(k).ID()
 
 	result, err := s.Applications.cfg.Propose(ctx, &command.PutAPIKey{Key: k})
 	if err != nil {
@@ -275,24 +274,6 @@ func (s *APIKeys) RunReviews(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-func hashOf(k *state.APIKey) match.APIKeyHash {
-	return match.APIKeyHash(hex.EncodeToString(k.GetHash()))
-}
-
-// PublishedAPIKey converts an API key to the form sent to gateways.
-func PublishedAPIKey(k *state.APIKey) *match.APIKey {
-	out := &match.APIKey{
-		Hash: hashOf(k), Tenant: k.GetTenant(), Application: k.GetApplication(), APIs: k.OnlyAPIs(), AllScopes: k.GetAllScopes(),
-		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(), Sandbox: k.GetSandbox(),
-		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
-	}
-	for _, text := range k.GetNetworks() {
-		network, _ := netip.ParsePrefix(text) // an invalid network contains no address
-		out.Networks = append(out.Networks, network)
-	}
-	return out
 }
 
 // APIKeyInfo is the JSON form of an API key in the management APIs. It does not contain the key or its hash.

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/match"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 const maxCachedDocuments = 32 << 20 // bytes
@@ -56,7 +56,7 @@ func (d *Documents) Find(v *state.View, api *state.API, server apiimport.TokenSe
 		return nil, err
 	}
 	served := apiimport.Served{Address: api.GetAddress(), Context: api.ExpandedContext(), TokenServer: server}
-	for _, o := range keymanagers.PublishedAPI(api).Operations {
+	for _, o := range gatewayform.API(api).Operations {
 		served.Operations = append(served.Operations, match.Operation(o))
 	}
 	packed, err := apiimport.PrepareDownload(stored.GetDocument(), served)

@@ -13,7 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // CataloguePage is the JSON form of one API for developers, with what the list leaves out.
@@ -99,7 +99,7 @@ func (c *Catalogue) DescribeInFull(api *state.API, now time.Time) (CataloguePage
 }
 
 func listOperations(api *state.API, docs apiimport.OperationDocs) []CatalogueOperation {
-	published, all := keymanagers.PublishedAPI(api), []CatalogueOperation{}
+	published, all := gatewayform.API(api), []CatalogueOperation{}
 	for _, r := range published.Operations {
 		if !r.Closed {
 			all = append(all, CatalogueOperation{

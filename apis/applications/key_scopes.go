@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // holderOf returns the holder for a key of app, about which package policy decides. key needs no Application and no Owner.
@@ -130,7 +130,7 @@ func subtract(list, others []string) []string {
 // checkTestScopes refuses to ask another key manager for a scope that gateways would not count.
 func checkTestScopes(v *state.View, k *state.ApplicationKey, scopes []string) error {
 	row, err := v.Subscriber(state.ClientRef{Tenant: k.GetTenant(), KeyManager: k.GetKeyManagerId(), ID: k.GetConsumerKey()})
-	limits := tokens.PublishedSubscriber(row)
+	limits := gatewayform.Subscriber(row)
 	if i := slices.IndexFunc(scopes, func(scope string) bool { return !limits.Allows(scope, false) }); i >= 0 {
 		return validation.Errorf("scopes", "the key may not have the scope %.100s; add it to the key, or ask for a role that it needs", scopes[i])
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 func (a *api) apiKeyEndpoints() []endpoint {
@@ -166,7 +167,7 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 		e.Seq = revocation.Seq
 		return e, nil
 	}
-	k := applications.PublishedAPIKey(row)
+	k := gatewayform.APIKey(row)
 	if !k.Matches(r.tenant, hash) {
 		return explain(core.UnknownAPIKey), nil
 	}

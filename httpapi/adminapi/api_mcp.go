@@ -10,8 +10,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 const (
@@ -154,7 +154,7 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 		return nil
 	}
 
-	form := keymanagers.PublishedAPI(in.toRecord(tenant, name))
+	form := gatewayform.API(in.toRecord(tenant, name))
 	api := form.BuildRules()
 	api.Disabled = false
 	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{api}}); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 const (
@@ -578,7 +578,7 @@ func (r *request) checkAPISize(c *command.PutAPI) error {
 		record.Context += strings.Repeat(" ", roomForAdministrators)
 	}
 	record.AssignedScopes = record.SubscribableScopes() // the most that the state machine fills in
-	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxAPI {
+	if _, fits := wire.EncodeAPI(gatewayform.API(record)); !fits || proto.Size(c) > command.MaxAPI {
 		return invalidField("operations", "the API definition is too large; split the API, or combine paths by ending them in *")
 	}
 	return nil

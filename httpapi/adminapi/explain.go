@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // explanation is the response of the explain endpoint: why a gateway would accept or reject a token now.
@@ -171,7 +172,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 
 	for _, m := range r.view.KeyManagers(r.tenant) {
 		if m.GetName() != match.Resident {
-			form := keymanagers.PublishedManager(q.record(r.view, m.GetName()), nil, a.KeyManagers.ClaimsOf)
+			form := gatewayform.Manager(q.record(r.view, m.GetName()), nil, a.KeyManagers.VendorReading)
 			rules := form.BuildRules().Match
 			rules.Disabled = rules.Disabled || t.GetDisabled()
 			c.Managers = append(c.Managers, rules)
@@ -184,7 +185,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 			return err
 		}
 		if row != nil {
-			form := keymanagers.PublishedAPI(row)
+			form := gatewayform.API(row)
 			q.api = form.BuildRules()
 		}
 	}
@@ -249,7 +250,7 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 		if err != nil {
 			return match.Caller{}, err
 		}
-		change.Subscribers = append(change.Subscribers, tokens.PublishedSubscriber(row))
+		change.Subscribers = append(change.Subscribers, gatewayform.Subscriber(row))
 	}
 
 	rules, err := q.rules.WithChange(change)
@@ -270,21 +271,21 @@ func (q *explainQuery) loadSubscriptions(v *state.View, caller *match.Caller) (e
 		if err != nil {
 			return err
 		}
-		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(row))
+		change.Subscriptions = append(change.Subscriptions, gatewayform.Subscription(row))
 	}
 	if holder, isApplication := caller.Holder(); isApplication {
 		row, err := v.SubscriberNamed(q.tenant, holder)
 		if err != nil {
 			return err
 		}
-		change.Subscribers = append(change.Subscribers, tokens.PublishedSubscriber(row))
+		change.Subscribers = append(change.Subscribers, gatewayform.Subscriber(row))
 	}
 	if q.api != nil && caller.IsUnnamed() {
 		block, err := v.FindBlock(q.tenant, q.API)
 		if err != nil {
 			return err
 		}
-		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(block))
+		change.Subscriptions = append(change.Subscriptions, gatewayform.Subscription(block))
 	}
 	q.rules, err = q.rules.WithChange(change)
 	return err
@@ -483,7 +484,7 @@ func (a *api) publishedManager(r *request, q *explainQuery) (*wire.Manager, erro
 	}
 	row := q.record(r.view, m.Name)
 	previous := r.view.KeyManagerKeys(m.Tenant, m.Name)
-	return new(keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)), nil
+	return new(gatewayform.Manager(row, previous, a.KeyManagers.VendorReading)), nil
 }
 
 // findRevocation returns a description and the event number of a revocation that applies to the token with claims c,

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // keyManagerBody is the JSON form of a key manager.
@@ -205,7 +206,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 
 	if m.GetName() != state.ResidentKeyManager {
 		b.MaxTokenLifetime = strconv.AppendInt(nil, m.TokenLifetime(), 10)
-		b.Reading = keymanagers.ReadingOf(m, vendor)
+		b.Reading = gatewayform.Reading(m, vendor.Reading)
 	}
 	if seconds := m.GetFixedTokenLifetime(); seconds != 0 {
 		b.FixedTokenLifetime = strconv.AppendInt(nil, seconds, 10)

@@ -15,6 +15,8 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // checkOptions holds the members that a key manager's check shares with the sign-in for it.
@@ -29,7 +31,7 @@ type checkOptions struct {
 }
 
 // readCheck decodes the optional body, which contains the options, and returns the key manager and the request that these make.
-func (a *api) readCheck(r *request, body any, in *checkOptions) (m *state.KeyManager, ask keymanagers.CheckRequest, err error) {
+func (a *api) readCheck(r *request, body any, in *checkOptions) (m *state.KeyManager, ask check.Request, err error) {
 	name, err := r.pathName()
 	if err != nil {
 		return nil, ask, err
@@ -47,7 +49,7 @@ func (a *api) readCheck(r *request, body any, in *checkOptions) (m *state.KeyMan
 		return nil, ask, err
 	}
 	settings, err := access.ParseProperties(in.Properties)
-	return m, keymanagers.CheckRequest{
+	return m, check.Request{
 		Tenant: r.tenant, Now: a.Now(), Judge: a.newJudge(), Scopes: in.Scopes, Settings: settings, Audience: in.Audience,
 		IsGuest: m.GetGlobal() && r.caller.Tenant != "", ClientID: in.ClientID, ClientSecret: seal.Secret(in.ClientSecret),
 		UserClientID: in.UserClientID, UserClientSecret: seal.Secret(in.UserClientSecret),
@@ -76,7 +78,7 @@ func (a *api) checkKeyManagerServer(r *request) error {
 	ask.RefreshToken = seal.Secret(in.RefreshToken)
 	ask.Ticket = seal.Secret(in.Ticket)
 	ask.RedirectedTo = seal.Secret(in.RedirectedTo)
-	found, err := a.KeyManagers.Check(r.ctx, r.view, m, ask)
+	found, err := check.Run(r.ctx, a.KeyManagers, r.view, m, ask)
 	if err != nil {
 		return err
 	}
@@ -93,7 +95,7 @@ func (a *api) beginCheckSignIn(r *request) error {
 	if err != nil {
 		return err
 	}
-	signIn, err := a.KeyManagers.BeginSignIn(r.ctx, r.view, m, ask, in.RedirectURI)
+	signIn, err := check.BeginSignIn(r.ctx, a.KeyManagers, r.view, m, ask, in.RedirectURI)
 	if err != nil {
 		return err
 	}
@@ -101,40 +103,40 @@ func (a *api) beginCheckSignIn(r *request) error {
 }
 
 // NewJudge returns a Judge that decides as POST /admin/v1/explain does.
-func NewJudge(d Deps) keymanagers.Judge { return (&api{Deps: d}).newJudge() }
+func NewJudge(d Deps) check.Judge { return (&api{Deps: d}).newJudge() }
 
-func (a *api) newJudge() keymanagers.Judge {
+func (a *api) newJudge() check.Judge {
 	return func(
-		ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string, call *keymanagers.TrialCall,
-	) (keymanagers.Verdict, error) {
+		ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string, call *check.TrialCall,
+	) (check.Verdict, error) {
 		r := &request{ctx: ctx, view: v, tenant: tenant, caller: &access.Caller{Tenant: tenant}, now: a.Now}
 		q := &explainQuery{Token: token, draft: m}
 		if call != nil {
 			q.setTrialAPI(tenant, *call)
 		}
 		if err := a.rulesFor(r, q); err != nil {
-			return keymanagers.Verdict{}, err
+			return check.Verdict{}, err
 		}
 
 		e, err := a.explainToken(r, q)
 		switch {
 		case err != nil:
-			return keymanagers.Verdict{}, err
+			return check.Verdict{}, err
 		case q.manager != nil && q.manager.Name != m.GetName():
-			return keymanagers.Verdict{
+			return check.Verdict{
 				Reason: core.UnknownIssuer, Detail: "gateways take it for a token of the key manager " + q.manager.Name,
 			}, nil
 		case e.Reason == core.WrongAudience && call == nil:
 			if isNamed, err := hasAPIFor(v, tenant, m, q.claims.Audience); isNamed || err != nil {
-				return keymanagers.Verdict{Accepted: true, Detail: "it passes only at an API with its audience", Claims: q.claims}, err
+				return check.Verdict{Accepted: true, Detail: "it passes only at an API with its audience", Claims: q.claims}, err
 			}
 		}
-		return keymanagers.Verdict{Accepted: e.Accepted, Reason: e.Reason, Detail: e.Detail, Claims: q.claims}, nil
+		return check.Verdict{Accepted: e.Accepted, Reason: e.Reason, Detail: e.Detail, Claims: q.claims}, nil
 	}
 }
 
 // setTrialAPI makes the query one about a made-up API. No stored API has its name, so none of their blocks counts.
-func (q *explainQuery) setTrialAPI(tenant string, call keymanagers.TrialCall) {
+func (q *explainQuery) setTrialAPI(tenant string, call check.TrialCall) {
 	q.Method = fasthttp.MethodGet
 	q.URL = "/"
 	q.api = &match.API{
@@ -153,7 +155,7 @@ func hasAPIFor(v *state.View, tenant string, m *state.KeyManager, audience []str
 	for after := ""; ; {
 		page, err := v.ListAPIs(tenant, after, batch)
 		for _, row := range page {
-			form := keymanagers.PublishedAPI(row)
+			form := gatewayform.API(row)
 			takesManager := row.GetEveryKeyManager() || slices.Contains(form.KeyManagerIDs, m.GetId())
 			if form.Enabled && takesManager && oauth.ShareAudience(row.GetAudience(), audience) {
 				return true, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
@@ -32,8 +33,8 @@ func (a *api) keyManagerEndpoints() []endpoint {
 	return slices.Concat(g.buildEndpoints(a), []endpoint{
 		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, serve: a.discoverKeyManager},
 		{method: "GET", path: itemPath + "/discovery", tenanted: true, timeout: checkTimeout, serve: a.rediscoverKeyManager},
-		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: keymanagers.CheckTimeout, serve: a.checkKeyManagerServer},
-		{method: "POST", path: itemPath + "/check/sign-in", tenanted: true, timeout: keymanagers.CheckTimeout, serve: a.beginCheckSignIn},
+		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: check.Timeout, serve: a.checkKeyManagerServer},
+		{method: "POST", path: itemPath + "/check/sign-in", tenanted: true, timeout: check.Timeout, serve: a.beginCheckSignIn},
 		{
 			method: "POST", path: itemPath + "/permissions/preview", tenanted: true, onlyReads: true, timeout: checkTimeout,
 			serve: a.previewPermissions,

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // previewEndpoints returns the dry-run endpoints, which report the result of a change without making it.
@@ -430,7 +431,7 @@ func (a *api) previewClaims(r *request) error {
 
 	row := &state.KeyManager{Type: in.Type, ClaimMappings: mappingRecords(in.ClaimMappings)}
 	keymanagers.SetReading(row, in.Reading)
-	form := keymanagers.PublishedManager(row, nil, a.KeyManagers.ClaimsOf)
+	form := gatewayform.Manager(row, nil, a.KeyManagers.VendorReading)
 	rules := form.BuildRules()
 	if len(rules.Invalid) > 0 {
 		return invalidField("claim_mappings", "%s", rules.Invalid[0])

@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 const (
@@ -68,7 +68,7 @@ func (a *api) listAPIs(r *request) error {
 		if err != nil {
 			return err
 		}
-		p.Items = append(p.Items, apiLine{Name: row.GetName(), Context: keymanagers.PublishedAPI(row).Context, Scopes: scopes})
+		p.Items = append(p.Items, apiLine{Name: row.GetName(), Context: gatewayform.API(row).Context, Scopes: scopes})
 	}
 	return r.writeJSON(fasthttp.StatusOK, p)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 )
 
 func (a *api) applicationEndpoints() []endpoint {
@@ -201,7 +202,7 @@ func (a *api) findAgelessKeys(r *request) (warnings []string) {
 		}
 		done[k.GetKeyManagerId()] = true
 
-		var verdict keymanagers.Verdict
+		var verdict check.Verdict
 		asked := applications.TokenInput{Scopes: k.GetScopes()}
 		if token, err := a.Applications.Token(ctx, v, r.developer, r.applicationID(), k.GetId(), asked); err == nil {
 			verdict, _ = a.Judge(ctx, v, k.GetTenant(), m, token.AccessToken.Reveal(), nil)

@@ -29,6 +29,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tenants/traffic"
 )
@@ -45,7 +46,7 @@ type Deps struct {
 	Traffic      *traffic.Tracker
 	Counts       *counts.Service
 	// Judge tells whether a gateway would take a test token. By default, the response does not say.
-	Judge keymanagers.Judge
+	Judge check.Judge
 	// Receipt waits until the tenant's gateways have confirmed an event, as in the admin API.
 	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, progress func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.

@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 )
 
 func (a *api) keyEndpoints() []endpoint {
@@ -400,17 +401,17 @@ func (a *api) issueToken(r *request) error {
 	}
 	verdict := a.judgeToken(r, token)
 	return r.writeJSON(fasthttp.StatusOK, struct {
-		AccessToken string               `json:"access_token"`
-		Type        string               `json:"token_type"`
-		ExpiresIn   int64                `json:"expires_in,omitempty"`
-		Scope       string               `json:"scope,omitempty"`
-		Gateway     *keymanagers.Verdict `json:"gateway,omitempty"`
+		AccessToken string         `json:"access_token"`
+		Type        string         `json:"token_type"`
+		ExpiresIn   int64          `json:"expires_in,omitempty"`
+		Scope       string         `json:"scope,omitempty"`
+		Gateway     *check.Verdict `json:"gateway,omitempty"`
 	}{token.AccessToken.Reveal(), token.Type, int64(token.ExpiresIn.Seconds()), token.Scope, verdict})
 }
 
 // judgeToken returns whether a gateway would take a test token of another key manager. It returns nil for Keyraft's
 // own tokens, and if this node cannot tell.
-func (a *api) judgeToken(r *request, token keymanagers.Token) *keymanagers.Verdict {
+func (a *api) judgeToken(r *request, token keymanagers.Token) *check.Verdict {
 	k, err := a.Applications.Key(r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil || k.GetKeyManagerId() == 0 || a.Judge == nil {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // deltaKey is the cache key of a gateway poll response. Polls with the same key get the same response.
@@ -142,13 +143,13 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 			return false
 		}
 
-		item := eventOf(e)
+		item := gatewayform.Event(e)
 		if item.Issuer == "" && !q.proto && !isRegistryKind(item.Kind) {
 			item.Issuer = tokens.IssuerOf(cluster, item.Tenant)
 		}
 		switch {
 		case isRegistryKind(item.Kind):
-			unreadable = a.fillRegistryEvent(v, l, e, &item)
+			unreadable = gatewayform.FillRegistryEvent(v, l, e, &item, a.Claims)
 		case item.Kind == keysKind:
 			unreadable = a.fillKeys(e, &item)
 		}
@@ -170,12 +171,4 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 		return nil, err
 	}
 	return d, d.Check()
-}
-
-func eventOf(e *state.Event) wire.Event {
-	return wire.Event{
-		Seq: e.GetSeq(), Tenant: e.GetTenant(), Issuer: e.GetIssuer(), Kind: e.GetKind(), Target: e.GetTarget(),
-		IssuedBefore: e.GetIssuedBefore(), ExpiresAt: e.GetExpiresAt(),
-		Data: e.GetData(),
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // keyManagerTimeout limits requests that call an external key manager.
@@ -137,8 +138,8 @@ func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyM
 	if m.GetGlobal() {
 		e.Tenant = ""
 	}
-	item := eventOf(e)
-	if err := a.fillRegistryEvent(v, l, e, &item); err != nil {
+	item := gatewayform.Event(e)
+	if err := gatewayform.FillRegistryEvent(v, l, e, &item, a.Claims); err != nil {
 		return err
 	}
 	d.Items = append(d.Items, item)

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // The revocation feed is a gateway's poll in which the node makes the decisions that a gateway makes for itself.
@@ -285,7 +286,7 @@ func (a *api) encodeFeedIssuers(v *state.View, who *caller) ([]byte, error) {
 		return nil, err
 	}
 	byName := map[string]feedIssuer{}
-	for _, iss := range slices.DeleteFunc(listed, func(iss issuer) bool { return iss.Disabled }) {
+	for _, iss := range slices.DeleteFunc(listed, func(iss gatewayform.Issuer) bool { return iss.Disabled }) {
 		var set struct{ Keys []struct{ Kid string } }
 		if err := json.Unmarshal(iss.JWKS, &set); err != nil {
 			return nil, err

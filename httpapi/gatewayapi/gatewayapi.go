@@ -38,9 +38,9 @@ import (
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // Deps holds the services that the gateway API calls. A field is required unless it documents a default.
@@ -58,7 +58,7 @@ type Deps struct {
 	StateAge func(ctx context.Context, refresh bool) time.Duration
 
 	// Claims returns the claim names that a vendor's tokens use. nil selects the usual names.
-	Claims keymanagers.ClaimsOf
+	Claims gatewayform.VendorReading
 	// Introspect introspects a token at an external key manager, and Refresh fetches its keys again. nil
 	// disables each.
 	Introspect func(ctx context.Context, v *state.View, m *state.KeyManager, token string, hasPassed bool) (*verify.Claims, bool, error)

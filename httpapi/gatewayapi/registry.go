@@ -12,8 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/outside"
-	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // registryKinds lists the event kinds for changes to key managers and APIs.
@@ -27,69 +26,6 @@ func isRegistryKind(kind string) bool {
 		return true
 	}
 	return false
-}
-
-// fillRegistryEvent adds the current definition of the key manager or API to item, so that a gateway needs no
-// further request. A definition that is too large is sent as disabled.
-func (a *api) fillRegistryEvent(v *state.View, l *state.Log, e *state.Event, item *wire.Event) error {
-	item.Data = []byte("null")
-	if e.GetKind() == wire.KindAPIKeyHash {
-		return fillAPIKey(l, item)
-	}
-	if e.GetKind() == wire.KindSubscriber {
-		return fillSubscriber(l, item)
-	}
-	if e.GetKind() == wire.KindSubscription {
-		row, err := l.Subscription(item.Tenant, item.Target)
-		if row != nil {
-			item.Data, _ = wire.EncodeData(keymanagers.PublishedSubscription(row))
-		}
-		return err
-	}
-	if e.GetKind() == wire.KindAPI {
-		row, err := l.API(e.GetTenant(), e.GetTarget())
-		if row == nil || err != nil {
-			return err
-		}
-		published, err := keymanagers.PublishedAPIWithPlans(v, row, l.Plan)
-		item.Data, _ = wire.EncodeAPI(published)
-		return err
-	}
-
-	tenant := e.GetTenant()
-	if tenant == "" { // a global key manager
-		tenant = state.GlobalTenant
-	}
-	row, keys, err := l.KeyManager(tenant, e.GetTarget())
-	if row == nil || err != nil || row.GetGlobal() != (e.GetTenant() == "") {
-		return err
-	}
-
-	out := keymanagers.PublishedManager(row, keys, a.Claims)
-	var ok bool
-	if item.Data, ok = wire.EncodeData(out); !ok {
-		out.JWKS = nil
-		out.Enabled = false
-		item.Data, _ = wire.EncodeData(out)
-	}
-	return nil
-}
-
-// fillSubscriber adds the current form of a subscriber to item. It adds nothing if the subscriber is gone.
-func fillSubscriber(l *state.Log, item *wire.Event) error {
-	row, err := l.Subscriber(item.Tenant, item.Target)
-	if row == nil || err != nil {
-		return err
-	}
-	s := tokens.PublishedSubscriber(row)
-	var fits bool
-	if item.Data, fits = wire.EncodeData(s); !fits { // its tokens then count for no scope
-		s.Limited = true
-		s.Scopes = nil
-		s.Withheld = nil
-		item.Data, _ = wire.EncodeData(s)
-	}
-	return nil
 }
 
 // canSeeEvent reports whether the caller may receive e. Every gateway may see events without a tenant and
@@ -108,7 +44,6 @@ type keyManager struct {
 // handleKeyManagers handles GET /gateway/v1/key-managers. It lists each tenant's built-in key manager, then
 // the external key managers.
 func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
-	cluster := v.Cluster()
 	items, others := []keyManager{}, []keyManager{}
 	for _, t := range v.Tenants() {
 		if !gw.servesTenant(t.GetId()) && t.GetId() != state.GlobalTenant {
@@ -120,18 +55,14 @@ func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, gw *calle
 				continue
 			}
 			keys := v.KeyManagerKeys(m.GetTenant(), m.GetName())
-			others = append(others, keyManager{keymanagers.PublishedManager(m, keys, a.Claims), m.GetIssuer(), []string{}})
+			others = append(others, keyManager{gatewayform.Manager(m, keys, a.Claims), m.GetIssuer(), []string{}})
 		}
 
 		if !gw.servesTenant(t.GetId()) {
 			continue
 		}
-		row := v.KeyManager(t.GetId(), match.Resident)
-		issuer, former := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
-		items = append(items, keyManager{wire.Manager{
-			Tenant: t.GetId(), Name: match.Resident, Type: match.Resident, Enabled: !t.GetDisabled() && !row.GetDisabled(),
-			Issuers: append([]string{issuer}, former...), SelfValidateJWT: true, TokenType: "direct",
-		}, issuer, former})
+		own := gatewayform.ResidentManager(v, t)
+		items = append(items, keyManager{own, own.Issuers[0], own.Issuers[1:]})
 	}
 	return writeList(c, v, append(items, others...), "")
 }
@@ -171,7 +102,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 			return err
 		}
 		for _, row := range rows {
-			published, err := keymanagers.PublishedAPIWithPlans(v, row, v.Plan)
+			published, err := gatewayform.APIWithPlans(v, row, v.Plan)
 			if err != nil {
 				return err
 			}
@@ -188,4 +119,36 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 // cursor grants no access.
 func encodeCursor(tenant, name string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(tenant + "\x00" + name))
+}
+
+// allRegistryKinds lists every event kind that a gateway can ask for.
+const allRegistryKinds = registryKinds + "," + wire.KindAPIKeyHash + "," + wire.SubscriptionKinds
+
+// selectRegistryKinds returns the additional event kinds that a gateway gets, or "". list holds the
+// comma-separated kinds that the gateway asks for. Only a gateway that asks for the hashes of API keys gets them.
+func selectRegistryKinds(list string) string {
+	switch {
+	case list == allRegistryKinds: // the usual poll
+		return allRegistryKinds
+	case !wantsRegistry(list):
+		return ""
+	}
+	kinds := registryKinds
+	for _, kind := range []string{wire.KindAPIKeyHash, wire.KindSubscriber, wire.KindSubscription} {
+		if slices.Contains(strings.Split(list, ","), kind) {
+			kinds += "," + kind
+		}
+	}
+	return kinds
+}
+
+// writeList sends a page of items with v's latest event number and restore counter (epoch). next is the
+// cursor of the next page.
+func writeList[T any](c *fasthttp.RequestCtx, v *state.View, items []T, next string) error {
+	return httpapi.WriteJSON(c, fasthttp.StatusOK, struct {
+		Epoch uint64 `json:"epoch"`
+		Head  uint64 `json:"head"`
+		Items []T    `json:"items"`
+		Next  string `json:"next_cursor,omitempty"`
+	}{v.Epoch(), v.Head(), items, next})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // snapshotTimeout limits one snapshot stream.
@@ -130,9 +131,9 @@ func (a *api) snapshotEvents(v *state.View, log *state.Log, gw *caller, extraKin
 				return true
 			}
 
-			item := eventOf(e)
+			item := gatewayform.Event(e)
 			if ofRegistry {
-				if err := a.fillRegistryEvent(v, log, e, &item); err != nil {
+				if err := gatewayform.FillRegistryEvent(v, log, e, &item, a.Claims); err != nil {
 					more = false
 					yield(wire.Event{}, err)
 					return false

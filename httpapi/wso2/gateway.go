@@ -14,13 +14,13 @@ import (
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // GatewayData serves what a WSO2 gateway loads at startup. Its handlers take the tenants that the gateway may see.
 type GatewayData struct {
-	Claims keymanagers.ClaimsOf
+	Claims gatewayform.VendorReading
 }
 
 type gatewayManager struct {
@@ -65,8 +65,8 @@ func (d GatewayData) KeyManagers(c *fasthttp.RequestCtx, v *state.View, tenants 
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, out)
 }
 
-func gatewayManagerOf(m *state.KeyManager, t *state.Tenant, claims keymanagers.ClaimsOf) gatewayManager {
-	form := keymanagers.PublishedManager(m, nil, claims)
+func gatewayManagerOf(m *state.KeyManager, t *state.Tenant, claims gatewayform.VendorReading) gatewayManager {
+	form := gatewayform.Manager(m, nil, claims)
 	kind, certificates := "JWKS", m.GetCertificates()
 	if form.Pinned {
 		kind, certificates = "PEM", base64.StdEncoding.EncodeToString([]byte(certificates))
@@ -136,7 +136,7 @@ func (d GatewayData) APIs(c *fasthttp.RequestCtx, v *state.View, tenants []strin
 // enforceableAPI returns an API in a form with which WSO2's gateways admit nobody whom it has shut out. They know a key manager only
 // by its name. A block closes the whole API, since revoking its clients would let one API's developer shut them out of all others.
 func enforceableAPI(v *state.View, row *state.API) (wire.API, error) {
-	api := keymanagers.PublishedAPI(row)
+	api := gatewayform.API(row)
 	if api.KeyManagers != nil {
 		api.KeyManagers = wire.KeyManagers{}
 		for _, ref := range row.GetKeyManagers() {

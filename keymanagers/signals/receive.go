@@ -19,6 +19,7 @@ import (
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/audit"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 const (
@@ -211,7 +212,7 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 	if s.manager != nil {
 		from.Variant += v.KeysVersion(s.tenant, s.manager.GetIssuer())
 		stored := v.KeyManagerKeys(s.tenant, s.manager.GetName())
-		published := keymanagers.PublishedManager(s.manager, stored, nil)
+		published := gatewayform.Manager(s.manager, stored, nil)
 		set, _ := verify.ReadJWKS(published.JWKS) // there may be none yet
 		if slices.ContainsFunc(set.Keys, func(k verify.Key) bool { return (published.Pinned || k.ID == t.Header.KeyID) && t.Verify(k) == nil }) {
 			return nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/match"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // editOperations returns a copy of the list with up to so many operations added, removed or replaced.
@@ -46,7 +46,7 @@ func editOperations(dice *rand.Rand, list []*state.Operation, edits int) []*stat
 }
 
 func rulesOf(t *testing.T, api *state.API) *match.API {
-	form := keymanagers.PublishedAPI(api)
+	form := gatewayform.API(api)
 	table, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{form.BuildRules()}})
 	require.NoError(t, err)
 	return table.API("default", "orders")

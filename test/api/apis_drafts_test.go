@@ -13,10 +13,10 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/match"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // waitingChanges returns what a confirmation of the API shows.
@@ -450,7 +450,7 @@ func TestADeveloperMakesNoRequestPublicByHerself(t *testing.T) {
 	s, ann := newDraftFixture(t, object{})
 	isPublic := func(request string) bool {
 		method, path, _ := strings.Cut(request, " ")
-		form := keymanagers.PublishedAPI(s.storedAPI("orders"))
+		form := gatewayform.API(s.storedAPI("orders"))
 		table, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{form.BuildRules()}})
 		require.NoError(t, err)
 		api := table.API("default", "orders")

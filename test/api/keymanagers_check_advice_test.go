@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 )
 
 func TestCheckBeginsWithAVerdictAndRepeatsNoHint(t *testing.T) {
@@ -44,7 +44,7 @@ func TestIntrospectionOfKeyraftsOwnTokenProvesNothing(t *testing.T) {
 
 	assert.False(t, steps["verdict"].OK)
 	for _, step := range []string{"introspection", "gateway", "api"} {
-		assert.Equal(t, keymanagers.WorksUntested, steps[step].Works, step)
+		assert.Equal(t, check.WorksUntested, steps[step].Works, step)
 		assert.Contains(t, steps[step].Command, "--client-id", step)
 	}
 }
@@ -68,7 +68,7 @@ func TestCheckProposesTheOtherWayToSendASecret(t *testing.T) {
 
 	steps := f.check(nil)
 
-	assert.Equal(t, keymanagers.WorksYes, steps["access_token"].Works)
+	assert.Equal(t, check.WorksYes, steps["access_token"].Works)
 	assert.Contains(t, steps["client_secret"].Fix, "client_secret_post")
 }
 
@@ -146,7 +146,7 @@ func TestCheckTellsTheOpaqueTokensOfTwoServersApart(t *testing.T) {
 				}
 			}
 
-			assert.Equal(t, keymanagers.WorksYes, f.check(nil)["gateway"].Works)
+			assert.Equal(t, check.WorksYes, f.check(nil)["gateway"].Works)
 		})
 	}
 }

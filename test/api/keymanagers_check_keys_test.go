@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -45,15 +45,15 @@ func newHabitFixtureAt(t *testing.T, node *apitest.Node, h habits) *habitFixture
 	return f
 }
 
-func (f *habitFixture) listFindings(body any) (all []keymanagers.Finding) {
+func (f *habitFixture) listFindings(body any) (all []check.Finding) {
 	f.t.Helper()
 	require.NoError(f.t, json.Unmarshal([]byte(f.Expect(200, "POST", corpManager+"/check", body).Body), &all))
 	return all
 }
 
-func (f *habitFixture) check(body any) map[string]keymanagers.Finding {
+func (f *habitFixture) check(body any) map[string]check.Finding {
 	f.t.Helper()
-	steps := map[string]keymanagers.Finding{}
+	steps := map[string]check.Finding{}
 	for _, found := range f.listFindings(body) {
 		steps[found.Step] = found
 	}

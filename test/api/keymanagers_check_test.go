@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/keymanagers/contract"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -318,7 +318,7 @@ func TestCheckDeletesTheClientOfASignInThatFails(t *testing.T) {
 		steps := f.check(object{"ticket": begun.Field("ticket"), "redirected_to": back})
 		assert.False(t, steps["user_token"].OK)
 		assert.Contains(t, steps["user_token"].Detail, want)
-		assert.Equal(t, keymanagers.WorksYes, steps["user_deletion"].Works)
+		assert.Equal(t, check.WorksYes, steps["user_deletion"].Works)
 		assert.Empty(t, f.server.created())
 	}
 

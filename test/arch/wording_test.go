@@ -28,7 +28,7 @@ var speakToOneDoor = []string{
 	"fsm/format0/format0.go",           // the same
 	"httpapi/router.go",                // a programmer's mistake
 	"identity/scim/",                   // SCIM's own methods
-	"keymanagers/check_advice.go",      // the commands of a check
+	"keymanagers/check/advice.go",      // the commands of a check
 	"keymanagers/contract/",            // tests
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -33,9 +33,9 @@ type candidate struct {
 }
 
 // checkReport holds the findings of a check by their step.
-type checkReport map[string]keymanagers.Finding
+type checkReport map[string]check.Finding
 
-func (r checkReport) works(step string) bool { return r[step].Works == keymanagers.WorksYes }
+func (r checkReport) works(step string) bool { return r[step].Works == check.WorksYes }
 
 const (
 	managerPath    = "/admin/v1/key-managers/corp"
@@ -73,8 +73,8 @@ func (s *scenario) prove(c candidate) {
 	s.compareWithKey(report, endpoint)
 	complete := func(more checkReport) {
 		for step, found := range more {
-			isAboutTokens := slices.Contains([]string{"gateway", "introspection", "api"}, step) && found.Works != keymanagers.WorksUntested
-			if isAboutTokens || report[step].Works == keymanagers.WorksUntested {
+			isAboutTokens := slices.Contains([]string{"gateway", "introspection", "api"}, step) && found.Works != check.WorksUntested
+			if isAboutTokens || report[step].Works == check.WorksUntested {
 				report[step] = found
 			}
 		}
@@ -107,7 +107,7 @@ func (s *scenario) check(body map[string]any) checkReport {
 		body["audience"] = []string{ordersAudience}
 	}
 
-	var all []keymanagers.Finding
+	var all []check.Finding
 	s.do(http.MethodPost, managerPath+"/check", body, &all)
 	report := checkReport{}
 	for _, f := range all {
@@ -131,14 +131,14 @@ var stepsInOrder = strings.Fields(`token registration client_secret grant_types 
 
 // followCheck pastes the commands with which a check proposes changes, and notes these in needs. It returns a check that has nothing
 // more to propose.
-func (s *scenario) followCheck(needs map[string]bool, check func() checkReport) checkReport {
-	first := check()
+func (s *scenario) followCheck(needs map[string]bool, runCheck func() checkReport) checkReport {
+	first := runCheck()
 	asksForAudience := func(step string) bool {
 		return !first[step].OK && strings.Contains(first[step].Command, `--audience "$AUDIENCE"`)
 	}
 	if asksForAudience("api") || asksForAudience("user_api") {
 		s.namesAudience = true
-		first = check()
+		first = runCheck()
 	}
 
 	var advised []string
@@ -168,10 +168,10 @@ func (s *scenario) followCheck(needs map[string]bool, check func() checkReport) 
 	if len(advised) == 0 {
 		return first
 	}
-	second := check()
+	second := runCheck()
 	for step, f := range second {
 		assert.Nil(s.t, f.Settings, "a second proposal for %s", step)
-		isMended := f.OK || f.Works == keymanagers.WorksUntested
+		isMended := f.OK || f.Works == check.WorksUntested
 		assert.True(s.t, isMended || !slices.Contains(advised, step), "the advice for %s has not helped", step)
 	}
 	return second
@@ -233,7 +233,7 @@ func (s *scenario) compareWithKey(report checkReport, endpoint string) {
 	getsTokens := err == nil
 	if getsTokens {
 		s.compareWithGateway(report, token)
-		var trial struct{ Gateway keymanagers.Verdict }
+		var trial struct{ Gateway check.Verdict }
 		s.do(http.MethodPost, key+"/token", map[string]any{"scopes": scopes}, &trial)
 		assert.Equal(t, report.works("gateway"), trial.Gateway.Accepted, "its test token: %s", trial.Gateway.Detail)
 	}
@@ -266,13 +266,13 @@ func (s *scenario) compareWithGateway(report checkReport, token string) {
 }
 
 // compareAt waits until the gateway's answer at an API agrees with a finding. Changes reach it with a short delay.
-func (s *scenario) compareAt(api string, found keymanagers.Finding, token string) {
+func (s *scenario) compareAt(api string, found check.Finding, token string) {
 	s.t.Helper()
 	var status int
 	var reason string
 	agrees := testwait.Poll(func() bool {
 		status, reason, _ = s.validateToken(s.t.Context(), token, api)
-		if found.Works == keymanagers.WorksYes {
+		if found.Works == check.WorksYes {
 			return status == http.StatusNoContent
 		}
 		return reason != "" && (found.OK || strings.Contains(found.Detail, " with "+reason+":"))
@@ -296,7 +296,7 @@ func (s *scenario) link(web appKey) {
 	}
 }
 
-var marks = map[string]string{keymanagers.WorksYes: "✓", keymanagers.WorksNo: "✗", keymanagers.WorksUntested: "?"}
+var marks = map[string]string{check.WorksYes: "✓", check.WorksNo: "✗", check.WorksUntested: "?"}
 
 var tableFile sync.Mutex
 

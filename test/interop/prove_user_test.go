@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -101,7 +101,7 @@ func (l *login) fillIn(page string) url.Values {
 
 // checkWithUser is a check with a sign-in.
 func (s *scenario) checkWithUser(user *login, options map[string]any) checkReport {
-	var begun keymanagers.SignIn
+	var begun check.SignIn
 	body := map[string]any{"redirect_uri": callback}
 	maps.Copy(body, options)
 	s.do(http.MethodPost, managerPath+"/check/sign-in", body, &begun)
@@ -127,7 +127,7 @@ func (s *scenario) compareWithUser(c candidate, report checkReport, endpoints ma
 
 	s.compareAt("profile", report["user_api"], got.Access)
 	for step, token := range map[string]string{"id_token": got.ID, "refresh_token": got.Refresh} {
-		if token != "" && report[step].Works != keymanagers.WorksUntested {
+		if token != "" && report[step].Works != check.WorksUntested {
 			status, _, err := s.validateToken(t.Context(), token, "plain")
 			require.NoError(t, err)
 			assert.Equal(t, report.works(step), status == http.StatusUnauthorized, "the gateway answers her %s with %d", step, status)

@@ -1,18 +1,20 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"slices"
+
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // take keeps the credentials in an answer about the client, and reports whether it has a new secret.
-func (l *life) take(ctx context.Context, answer Client) bool {
+func (l *life) take(ctx context.Context, answer keymanagers.Client) bool {
 	if answer.Management != nil {
 		l.client.Management = answer.Management
 	}
-	secret := FindNewSecret(ctx, l.connector, l.client, answer)
+	secret := keymanagers.FindNewSecret(ctx, l.connector, l.client, answer)
 	l.client.Secret = cmp.Or(secret, l.client.Secret)
 	return secret != ""
 }
@@ -21,12 +23,12 @@ func (l *life) take(ctx context.Context, answer Client) bool {
 // name is tried next.
 func (l *life) update(ctx context.Context) {
 	const step, fix = stepUpdate, "developers need a new key for other settings"
-	const uri = UnusedRedirectURI + "-too"
+	const uri = keymanagers.UnusedRedirectURI + "-too"
 
 	failure, newSecret := errors.New("the server took the update, but the client has not changed"), false
-	for _, change := range []func(*Client){
-		func(c *Client) { c.RedirectURIs = []string{uri} },
-		func(c *Client) { c.Name += "-2" },
+	for _, change := range []func(*keymanagers.Client){
+		func(c *keymanagers.Client) { c.RedirectURIs = []string{uri} },
+		func(c *keymanagers.Client) { c.Name += "-2" },
 	} {
 		want := l.client
 		change(&want)
@@ -38,7 +40,7 @@ func (l *life) update(ctx context.Context) {
 		}
 
 		switch {
-		case isOutage(ctx, err):
+		case keymanagers.IsOutage(ctx, err):
 			l.fail(step, "try again when the server answers", "%v", err)
 			return
 		case err != nil:
@@ -60,12 +62,14 @@ func (l *life) update(ctx context.Context) {
 // the client gets them only after an update, and keeps its secret.
 func (l *life) tryAddingScopes(ctx context.Context) {
 	const step = "added_scope"
-	issuer, ok := l.connector.(TokenIssuer)
+	issuer, ok := l.connector.(keymanagers.TokenIssuer)
 	if !ok || len(l.asked) == 0 || !l.vendor.MayUpdateScopes(l.draft) {
 		return
 	}
 
-	want := Client{Name: newCheckName(), Title: checkTitle, GrantTypes: []string{machineGrant}, Settings: l.client.Settings}
+	want := keymanagers.Client{
+		Name: newCheckName(), Title: checkTitle, GrantTypes: []string{keymanagers.MachineGrant}, Settings: l.client.Settings,
+	}
 	answer, err := l.connector.Create(ctx, want)
 	if err != nil {
 		if mayHaveCreated(ctx, err) {
@@ -88,11 +92,11 @@ func (l *life) tryAddingScopes(ctx context.Context) {
 		return slices.Contains(granted, l.asked[0])
 	}
 	if !getsScope() {
-		if answer, err = AddScopes(ctx, l.connector, client, l.asked); answer.Management != nil {
+		if answer, err = keymanagers.AddScopes(ctx, l.connector, client, l.asked); answer.Management != nil {
 			client.Management = answer.Management
 		}
 		if err == nil && getsScope() {
-			change := patch{"connection": patch{AddScopesField: true}}
+			change := patch{"connection": patch{keymanagers.AddScopesField: true}}
 			l.out.addNote(step, adviceToSave(change), "a key that names no scopes gets none of its subscriptions, unless Keyraft adds them")
 			l.out.last().Settings = change
 		}
@@ -108,11 +112,11 @@ func (l *life) rotate(ctx context.Context) {
 	const step = stepRotation
 	old := l.client
 
-	answer, err := RenewSecret(ctx, l.connector, l.client)
+	answer, err := keymanagers.RenewSecret(ctx, l.connector, l.client)
 	if answer.Management != nil {
 		l.client.Management = answer.Management
 	}
-	if errors.Is(err, ErrNoRotation) {
+	if errors.Is(err, keymanagers.ErrNoRotation) {
 		l.add(step, WorksNo, "developers need a new key for a new secret", "%v", err)
 		return
 	} else if err != nil {
@@ -121,19 +125,19 @@ func (l *life) rotate(ctx context.Context) {
 	}
 
 	l.client.Secret = answer.Secret
-	var next Evidence
+	var next keymanagers.Evidence
 	l.settle(ctx, func() bool {
-		next, _ = TrySecret(ctx, l.connector, l.client)
+		next, _ = keymanagers.TrySecret(ctx, l.connector, l.client)
 		return !next.IsDenied()
 	})
 
-	switch before, _ := TrySecret(ctx, l.connector, old); {
+	switch before, _ := keymanagers.TrySecret(ctx, l.connector, old); {
 	case next.IsDenied():
 		l.client.Secret = old.Secret
 		l.fail(step, "developers need a new key for a new secret", "the server refuses the new secret that it has made")
-	case next == SecretUnknown || before == SecretUnknown:
+	case next == keymanagers.SecretUnknown || before == keymanagers.SecretUnknown:
 		l.skip("try both secrets with a key", "the server has made a new secret, but its answers do not show which one works", step)
-	case before == SecretWorks:
+	case before == keymanagers.SecretWorks:
 		l.add(step, WorksYes, "after a leak, delete the key", "the new secret works, and so does the old one")
 	default:
 		l.add(step, WorksYes, "", "the new secret works, and the old one does not")
@@ -141,22 +145,22 @@ func (l *life) rotate(ctx context.Context) {
 }
 
 // delete removes a client that the check has created.
-func (l *life) delete(ctx context.Context, step string, client Client) {
+func (l *life) delete(ctx context.Context, step string, client keymanagers.Client) {
 	var err error
 	l.settle(ctx, func() bool {
-		err = DeleteClient(ctx, l.connector, &client)
-		return !errors.Is(err, ErrStillThere)
+		err = keymanagers.DeleteClient(ctx, l.connector, &client)
+		return !errors.Is(err, keymanagers.ErrStillThere)
 	})
 	if err != nil {
 		verb := "may have"
-		if errors.Is(err, ErrStillThere) {
+		if errors.Is(err, keymanagers.ErrStillThere) {
 			verb = "has"
 		}
 		l.fail(step, "delete that client at the server, and the client of each deleted key too",
 			"the check %s left the client %q, named %s, behind: %v", verb, toPrintable(client.ID), client.Name, err)
 		return
 	}
-	if secret, _ := TrySecret(ctx, l.connector, client); secret.IsDenied() {
+	if secret, _ := keymanagers.TrySecret(ctx, l.connector, client); secret.IsDenied() {
 		l.add(step, WorksYes, "", "the client is gone, and its secret is refused")
 		return
 	}

@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // Verdict says whether a gateway would take a token, leaving aside subscriptions.
@@ -42,11 +43,11 @@ func toJSON(value any) string {
 	return string(text)
 }
 
-func (l *life) introspect(ctx context.Context, token string) (Introspection, error) {
-	if !canIntrospect(l.connector) {
-		return Introspection{}, ErrNoIntrospection
+func (l *life) introspect(ctx context.Context, token string) (keymanagers.Introspection, error) {
+	if !keymanagers.CanIntrospect(l.connector) {
+		return keymanagers.Introspection{}, keymanagers.ErrNoIntrospection
 	}
-	return l.connector.(Introspector).IntrospectToken(ctx, token)
+	return l.connector.(keymanagers.Introspector).IntrospectToken(ctx, token)
 }
 
 // judge returns the verdict on the token itself, at an API that asks for nothing and takes any audience.
@@ -67,10 +68,10 @@ func (l *life) judgeWith(ctx context.Context, m *state.KeyManager, token string,
 }
 
 // scopesOf returns the scopes that a gateway reads in a token, and those that the token response names.
-func (l *life) scopesOf(ctx context.Context, token Token) (scopes []string, isKnown bool) {
+func (l *life) scopesOf(ctx context.Context, token keymanagers.Token) (scopes []string, isKnown bool) {
 	scopes = strings.Fields(token.Scope)
 	if claims := l.judge(ctx, l.draft, token.AccessToken.Reveal()).Claims; claims != nil {
-		scopes = union(scopes, strings.Fields(claims.Scope))
+		scopes = keymanagers.Union(scopes, strings.Fields(claims.Scope))
 	}
 	return scopes, len(scopes) > 0
 }
@@ -82,9 +83,9 @@ func (l *life) sendToken(ctx context.Context) bool {
 	if s.token == "" {
 		s = l.user.sample
 	}
-	token, isExchanged := s.token, l.draft.GetTokenType() == TokensExchanged
+	token, isExchanged := s.token, l.draft.GetTokenType() == keymanagers.TokensExchanged
 	if token == "" {
-		l.skip(bringClient, "there is no token", StepIntrospection, stepClaims, stepGateway)
+		l.skip(bringClient, "there is no token", keymanagers.StepIntrospection, stepClaims, stepGateway)
 		if !isExchanged {
 			f := l.out.last()
 			f.OK = false
@@ -160,7 +161,7 @@ const (
 
 // askerID returns the ID of the client with which Keyraft introspects, or "".
 func (l *life) askerID() string {
-	if own, ok := l.connector.(OwnTokenIssuer); ok {
+	if own, ok := l.connector.(keymanagers.OwnTokenIssuer); ok {
 		return own.OwnClientID()
 	}
 	return ""
@@ -195,8 +196,8 @@ func (l *life) adviseOnToken(s sample, refusal Verdict) {
 	case l.rivalAdvice.Fix != "":
 		f.Fix = l.rivalAdvice.Fix
 		f.Command = l.rivalAdvice.Command
-	case !isJWT(s.token) && !canIntrospect(l.connector):
-		if is[Introspector](l.connector) {
+	case !isJWT(s.token) && !keymanagers.CanIntrospect(l.connector):
+		if keymanagers.Implements[keymanagers.Introspector](l.connector) {
 			f.Fix = "the token is opaque: " + setIntrospection
 			f.Command = l.setEndpointCommand("introspect", nil)
 		}
@@ -219,7 +220,7 @@ func (l *life) offerTrustedIssuer(token string) {
 	}
 
 	words := []string{"trusted-issuer", "create", toPrintable(jwt.Claims.Issuer), "--token-exchange"}
-	if keys := KeysURL(l.draft); keys != "" {
+	if keys := keymanagers.KeysURL(l.draft); keys != "" {
 		words = append(words, "--jwks-uri", keys)
 	}
 	if len(jwt.Claims.Audience) > 0 {
@@ -249,13 +250,13 @@ func (l *life) findIntrospection(ctx context.Context, token string) patch {
 		return nil
 	}
 	m := proto.CloneOf(l.draft)
-	m.Generation = draftGeneration
+	m.Generation = keymanagers.DraftGeneration
 	m.Endpoints.Introspect = at.Scheme + "://" + net.JoinHostPort(at.Hostname(), "4445") + "/admin/oauth2/introspect"
 	connector, err := l.r.ConnectorFor(l.v, m)
-	if err != nil || !canIntrospect(connector) || l.r.checkEndpoints(l.v, nil, m) != nil {
+	if err != nil || !keymanagers.CanIntrospect(connector) || l.r.CheckEndpoints(l.v, nil, m) != nil {
 		return nil
 	}
-	if found, _ := connector.(Introspector).IntrospectToken(ctx, token); !found.Active {
+	if found, _ := connector.(keymanagers.Introspector).IntrospectToken(ctx, token); !found.Active {
 		return nil
 	}
 	l.draft = m
@@ -275,7 +276,7 @@ func adviceFor(token string, refusal Verdict) string {
 
 // askAbout introspects a valid token with the connection's credentials.
 func (l *life) askAbout(ctx context.Context, token string) Finding {
-	const step = StepIntrospection
+	const step = keymanagers.StepIntrospection
 	report, fix := l.fail, "let the server issue JWTs, which gateways validate themselves"
 	if isJWT(token) && !l.draft.GetIntrospect() {
 		fix = "nothing, as long as gateways validate its JWTs themselves"
@@ -284,11 +285,11 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		}
 	}
 
-	if !canIntrospect(l.connector) {
+	if !keymanagers.CanIntrospect(l.connector) {
 		f := report(step, fix, "no way to ask this server about a token is known")
 		if f.Settings = l.findIntrospection(ctx, token); f.Settings != nil {
 			f.Fix = adviceToSave(f.Settings)
-		} else if !f.OK && is[Introspector](l.connector) {
+		} else if !f.OK && keymanagers.Implements[keymanagers.Introspector](l.connector) {
 			f.Fix = setIntrospection
 			f.Command = l.setEndpointCommand("introspect", nil)
 		}
@@ -298,7 +299,7 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 	found, err := l.introspect(ctx, token)
 	if found.Active {
 		// The step gateway looks for the claim that names the client.
-		if _, _, err := l.r.IntrospectToken(ctx, l.v, l.draft, token); IsRefusal(err) && !errors.Is(err, verify.ErrNoClientClaim) {
+		if _, _, err := l.r.IntrospectToken(ctx, l.v, l.draft, token); keymanagers.IsRefusal(err) && !errors.Is(err, verify.ErrNoClientClaim) {
 			const format = "the server calls the token active, but %s do not show it to be an access token: %v"
 			return *report(step, "let the server's answer include the client_id and the scope of an API", format, listNames(found.Claims), err)
 		}
@@ -342,7 +343,7 @@ func (l *life) findWay(ctx context.Context, s sample, first Verdict) (Verdict, m
 		if verdict.Claims != nil || !l.answerRefusal(ctx, m, s, verdict, patch) {
 			break
 		}
-		if l.r.checkIssuers(l.v, nil, m) != nil || l.r.checkKeys(l.v, nil, m) != nil || l.r.checkHandling(l.v, nil, m) != nil {
+		if l.r.CheckIssuers(l.v, nil, m) != nil || l.r.CheckKeys(l.v, nil, m) != nil || l.r.CheckHandling(l.v, nil, m) != nil {
 			break
 		}
 		verdict = l.judge(ctx, m, s.token)
@@ -379,7 +380,7 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 		if fixed := m.GetFixedTokenLifetime(); fixed != 0 && s.isFresh && l.lifetimeOf(s, claims) > fixed {
 			m.FixedTokenLifetime = l.lifetimeOf(s, claims)
 			patch["fixed_token_lifetime"] = m.FixedTokenLifetime
-			return l.r.checkReading(m) == nil
+			return l.r.CheckReading(m) == nil
 		}
 
 		const day, century = 86400, 36500 * 86400
@@ -388,7 +389,7 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 		patch["max_token_lifetime"] = m.MaxTokenLifetime
 	case err != nil:
 		unclaimed := reason == core.Malformed || reason == core.UnknownIssuer
-		if !unclaimed || !canIntrospect(l.connector) || patch["token_handling"] != nil {
+		if !unclaimed || !keymanagers.CanIntrospect(l.connector) || patch["token_handling"] != nil {
 			return false
 		}
 		return l.proposeRule(m, patch, token, l.secondToken(ctx, s))
@@ -402,7 +403,7 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 			m.Introspect = true
 			patch["self_validate_jwt"] = false
 		}
-	case !switched && (m.GetIntrospect() || canIntrospect(l.connector)):
+	case !switched && (m.GetIntrospect() || keymanagers.CanIntrospect(l.connector)):
 		mayTellMore := slices.Contains([]core.Reason{core.UnknownKey, core.BadSignature, core.Malformed, core.WrongType}, reason)
 		if !m.GetIntrospect() && !mayTellMore {
 			return false
@@ -430,7 +431,7 @@ func (l *life) mayNameAlg(m *state.KeyManager, refusal Verdict) bool {
 // proposeScopeClaim looks for the claim with a JWT's scopes, without which it looks like an ID token.
 func proposeScopeClaim(m *state.KeyManager, jwt *verify.Token, s sample, change patch) bool {
 	names := without(claimsWith(membersOf(&jwt.Claims), "", without(s.scopes, userScopes...)), "aud")
-	if len(names) == 0 || !claimName(names[0]) || change["scope_claims"] != nil {
+	if len(names) == 0 || !keymanagers.IsClaimName(names[0]) || change["scope_claims"] != nil {
 		return false
 	}
 	m.ScopeClaims, change["scope_claims"] = names[:1], names[:1]
@@ -448,7 +449,7 @@ func (l *life) proposeClientClaim(ctx context.Context, m *state.KeyManager, s sa
 	}
 
 	names := without(claimsWith(all, "", []string{s.clientID}), "sub", "username")
-	if len(names) == 0 || !claimName(names[0]) || patch["client_claims"] != nil {
+	if len(names) == 0 || !keymanagers.IsClaimName(names[0]) || patch["client_claims"] != nil {
 		return false
 	}
 	m.ClientClaims = names[:1]
@@ -467,7 +468,7 @@ func (l *life) findClaims(ctx context.Context, s sample, verdict Verdict) (Verdi
 	patch := map[string]any{}
 	adopt := func(field string, names []string, isRead func(*verify.Claims) bool, set func(*state.KeyManager, string)) {
 		for _, name := range names {
-			if isRead(verdict.Claims) || !claimName(name) {
+			if isRead(verdict.Claims) || !keymanagers.IsClaimName(name) {
 				continue
 			}
 			m := proto.CloneOf(l.draft)
@@ -486,7 +487,8 @@ func (l *life) findClaims(ctx context.Context, s sample, verdict Verdict) (Verdi
 	})
 	adopt("scope_claims", without(scopeClaims, "aud"), hasScopes, func(m *state.KeyManager, name string) { m.ScopeClaims = []string{name} })
 
-	if !hasScopes(verdict.Claims) && !l.draft.GetIntrospect() && canIntrospect(l.connector) { // MITREid Connect tells them only there
+	// MITREid Connect tells them only at its introspection.
+	if !hasScopes(verdict.Claims) && !l.draft.GetIntrospect() && keymanagers.CanIntrospect(l.connector) {
 		l.tryChange(ctx, map[string]any{"self_validate_jwt": false}, func() bool {
 			next := l.judge(ctx, l.draft, token)
 			if next.Claims == nil || !hasScopes(next.Claims) {

@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/gateway/core"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
 // userTokens are the tokens of one sign-in. Each may be missing.
@@ -79,7 +81,7 @@ func (l *life) readNames(ctx context.Context) (names []string) {
 			return true
 		})
 	}
-	return union(names)
+	return keymanagers.Union(names)
 }
 
 // namesIn returns the claims that name the user, and their values. subject is the sub of her ID token, or "".
@@ -95,7 +97,7 @@ func namesIn(all map[string]any, subject string, token *verify.Claims) (claims, 
 		}
 	}
 	for _, claim := range without(claimsWith(all, "", []string{subject}), "aud", "act.sub", "may_act.sub") {
-		if claimName(claim) {
+		if keymanagers.IsClaimName(claim) {
 			claims, values = append(claims, claim), append(values, subject)
 		}
 	}
@@ -123,7 +125,7 @@ func (l *life) findUserNames(ctx context.Context) {
 		toldClaims, toldValues = namesIn(found.Claims, subject, token)
 	}
 
-	before, wanted := l.readNames(ctx), union(values, toldValues)
+	before, wanted := l.readNames(ctx), keymanagers.Union(values, toldValues)
 	missing := without(wanted, before...)
 	if len(missing) > 0 {
 		change := patch{}
@@ -182,7 +184,7 @@ func nameInIDToken(idToken string) string {
 // a change.
 func (l *life) keepOnlySubject(ctx context.Context) bool {
 	only := []string{"sub"}
-	if slices.Equal(ReadingOf(l.draft, l.vendor).UserClaims, only) {
+	if slices.Equal(gatewayform.Reading(l.draft, l.vendor.Reading).UserClaims, only) {
 		return false
 	}
 	return l.tryChange(ctx, patch{"user_claims": only}, func() bool { return len(l.readNames(ctx)) > 0 })
@@ -190,16 +192,16 @@ func (l *life) keepOnlySubject(ctx context.Context) bool {
 
 // addUserClaims adds to a change what makes gateways read the claims, which have these values. known are the names that they read.
 func (l *life) addUserClaims(change patch, claims, values, known []string) {
-	reading := ReadingOf(l.draft, l.vendor)
+	reading := gatewayform.Reading(l.draft, l.vendor.Reading)
 	listed := reading.UserClaims
 	if !l.draft.NamesUsers() {
 		listed = l.vendor.DefaultReading().UserClaims
 	}
 	for i, claim := range claims {
 		if claim != "sub" && !slices.Contains(known, values[i]) {
-			listed = union(listed, []string{claim})
+			listed = keymanagers.Union(listed, []string{claim})
 		}
-		known = union(known, values[i:i+1])
+		known = keymanagers.Union(known, values[i:i+1])
 	}
 	if !slices.Equal(listed, reading.UserClaims) {
 		change["user_claims"] = listed
@@ -221,7 +223,7 @@ func (l *life) callAsUser(ctx context.Context) {
 	call := l.planCall(ctx, l.user.sample, token)
 	call.UsersOnly = true
 	first := l.judgeCall(ctx, l.user.token, call)
-	asksByParameter := len(TokenParameters(l.draft)) > 0
+	asksByParameter := len(keymanagers.TokenParameters(l.draft)) > 0
 	if first.Reason == core.WrongAudience && !asksByParameter {
 		l.tryDefaultAudience(ctx, l.user.sample, call)
 	}
@@ -250,7 +252,7 @@ func (l *life) callAsUser(ctx context.Context) {
 // hasNewParameters reports whether her tokens may have been asked for without the draft's token_parameters.
 func (l *life) hasNewParameters() bool {
 	saved := l.v.KeyManager(l.in.Tenant, l.draft.GetName())
-	return !l.user.isFresh || TokenParameters(saved).Encode() != TokenParameters(l.draft).Encode()
+	return !l.user.isFresh || keymanagers.TokenParameters(saved).Encode() != keymanagers.TokenParameters(l.draft).Encode()
 }
 
 // findUserMark looks for a claim that shows her token to be a user's, but not the machine's.
@@ -262,7 +264,7 @@ func (l *life) findUserMark(ctx context.Context, token *verify.Claims) {
 	for _, claim := range claims {
 		marks := []string{claim}
 		if claim != "sub" { // every user's token has a subject, so that mark needs no others
-			marks = union(ReadingOf(l.draft, l.vendor).UserMarks, marks)
+			marks = keymanagers.Union(gatewayform.Reading(l.draft, l.vendor.Reading).UserMarks, marks)
 		}
 		if l.tryChange(ctx, patch{"user_marks": marks}, func() bool {
 			return l.passesAsUser(ctx, l.user.sample) && (l.machine.token == "" || !l.passesAsUser(ctx, l.machine))
@@ -326,7 +328,7 @@ func (l *life) listAccessMarks(ctx context.Context) (marks []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		mark := fmt.Sprintf("%s=%v", name, all[name])
 		text := strings.ToLower(mark)
-		if slices.Contains(ReadingOf(l.draft, l.vendor).ScopeClaims, name) {
+		if slices.Contains(gatewayform.Reading(l.draft, l.vendor.Reading).ScopeClaims, name) {
 			marks = append(marks, name)
 		} else if strings.Contains(text, "access") || strings.Contains(text, "typ") || strings.HasSuffix(name, "use") {
 			marks = slices.Insert(marks, 0, name, mark) // the name alone also fits a token_type of DPoP
@@ -341,20 +343,20 @@ func (l *life) listAccessMarks(ctx context.Context) (marks []string) {
 // trySignOut looks whether a revocation of a user can end her sessions at the server. It touches no real user.
 func (l *life) trySignOut(ctx context.Context, mayCall bool) {
 	const step = stepSignOut
-	keeper, ok := l.connector.(UserKeeper)
+	keeper, ok := l.connector.(keymanagers.UserKeeper)
 	if !ok || !mayCall || l.in.IsGuest {
 		return
 	}
 
 	var err error
-	prober, canProve := l.connector.(SignOutProber)
+	prober, canProve := l.connector.(keymanagers.SignOutProber)
 	if canProve {
 		err = prober.ProbeSignOut(ctx)
 	} else {
 		_, err = keeper.FindUsers(ctx, newCheckName())
 	}
 	switch {
-	case isOutage(ctx, err):
+	case keymanagers.IsOutage(ctx, err):
 		l.skip("try again when the server answers", err.Error(), step)
 	case err != nil:
 		l.add(step, WorksNo, "give Keyraft that right, or end a revoked user's sessions at the server yourself",

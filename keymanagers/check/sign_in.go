@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 const (
@@ -30,13 +31,13 @@ var errSignInScope = errors.New("the server refused the sign-in with invalid_sco
 // SignIn is an authorization request that waits for a user.
 type SignIn struct {
 	URL      string `json:"url"`
-	Ticket   string `json:"ticket"` // for CheckRequest.Ticket
+	Ticket   string `json:"ticket"` // for Request.Ticket
 	ClientID string `json:"client_id"`
 }
 
 // ticket is what a check needs to finish a sign-in. The caller carries it sealed, so no node stores anything.
 type ticket struct {
-	client                       Client
+	client                       keymanagers.Client
 	isOurs                       bool
 	redirectURI, state, verifier string
 	scopes                       []string
@@ -56,13 +57,13 @@ func (l *life) sealTicket(t ticket) (string, error) {
 		management.Set(name, value)
 	}
 	parts := []string{form.Encode(), url.Values(t.client.Settings).Encode(), management.Encode()}
-	sealed, err := l.r.seal(l.v, l.draft, l.ticketField(), parts)
+	sealed, err := l.r.SealSetting(l.v, l.draft, l.ticketField(), parts)
 	return base64.RawURLEncoding.EncodeToString(sealed), err
 }
 
 func (l *life) openTicket(text string) (*ticket, error) {
 	sealed, _ := base64.RawURLEncoding.DecodeString(text) // what is left of another text does not open
-	parts, err := l.r.open(l.v, l.draft, &state.ConnectorSetting{Name: l.ticketField(), Sealed: sealed})
+	parts, err := l.r.OpenSetting(l.v, l.draft, &state.ConnectorSetting{Name: l.ticketField(), Sealed: sealed})
 	if err != nil {
 		return nil, validation.Errorf("ticket", "it is not from a sign-in at this key manager and its present addresses; begin another one")
 	}
@@ -72,9 +73,9 @@ func (l *life) openTicket(text string) (*ticket, error) {
 	}
 	form := forms[0]
 	t := &ticket{
-		client: Client{
+		client: keymanagers.Client{
 			ID: form.Get("id"), Secret: seal.Secret(form.Get("secret")), Name: form.Get("name"), GrantTypes: form["grants"],
-			Resource: form.Get("resource"), Settings: Settings(forms[1]), Management: map[string]string{},
+			Resource: form.Get("resource"), Settings: keymanagers.Settings(forms[1]), Management: map[string]string{},
 		},
 		isOurs: form.Get("is_ours") == "true", redirectURI: form.Get("redirect_uri"), state: form.Get("state"), verifier: form.Get("verifier"),
 		scopes: form["scopes"],
@@ -87,15 +88,15 @@ func (l *life) openTicket(text string) (*ticket, error) {
 
 // BeginSignIn prepares a user's sign-in at m by the authorization code flow with PKCE (RFC 6749 §4.1, RFC 7636), as an application
 // would with m's saved settings. It creates a client unless the request names one; the Check that gets the ticket deletes it.
-// redirectURI defaults to UnusedRedirectURI. It takes at most CheckTimeout. Errors are *validation.FieldError or *TargetError.
-func (r *Registry) BeginSignIn(
-	ctx context.Context, v *state.View, m *state.KeyManager, in CheckRequest, redirectURI string,
+// redirectURI defaults to UnusedRedirectURI. It takes at most Timeout. Errors are *validation.FieldError or *TargetError.
+func BeginSignIn(
+	ctx context.Context, r *keymanagers.Registry, v *state.View, m *state.KeyManager, in Request, redirectURI string,
 ) (SignIn, error) {
-	t := ticket{redirectURI: cmp.Or(redirectURI, UnusedRedirectURI), state: rand.Text(), verifier: rand.Text() + rand.Text()}
+	t := ticket{redirectURI: cmp.Or(redirectURI, keymanagers.UnusedRedirectURI), state: rand.Text(), verifier: rand.Text() + rand.Text()}
 	if err := in.validate(); err != nil {
 		return SignIn{}, err
 	}
-	if err := r.checkURL("redirect_uri", t.redirectURI, false); err != nil {
+	if err := r.CheckURL("redirect_uri", t.redirectURI, false); err != nil {
 		return SignIn{}, err
 	}
 	at, err := url.Parse(m.GetEndpoints().GetAuthorize())
@@ -103,16 +104,16 @@ func (r *Registry) BeginSignIn(
 		return SignIn{}, validation.Errorf("endpoints.authorize", "a sign-in needs another server's authorization endpoint; set it, or %s", bringTokens)
 	}
 
-	ctx, cancel := context.WithTimeout(withPurpose(ctx, forDiagnosis), lifeTime)
+	ctx, cancel := context.WithTimeout(keymanagers.ForDiagnosis(ctx), lifeTime)
 	defer cancel()
-	l, err := r.newLife(v, m, in, &report{})
+	l, err := newLife(r, v, m, in, &report{})
 	if err != nil {
 		return SignIn{}, err
 	}
 	if l.connector, err = r.ConnectorFor(v, m); err != nil {
 		return SignIn{}, err
 	}
-	if !is[CodeRedeemer](l.connector) {
+	if !keymanagers.Implements[keymanagers.CodeRedeemer](l.connector) {
 		return SignIn{}, validation.Errorf("type", "this connector signs no users in; %s", bringTokens)
 	}
 
@@ -125,9 +126,9 @@ func (r *Registry) BeginSignIn(
 	t.client = l.client
 	t.scopes = l.chooseUserScopes()
 	if in.UserClientID != "" {
-		t.client = Client{ID: in.UserClientID, Secret: in.UserClientSecret}
+		t.client = keymanagers.Client{ID: in.UserClientID, Secret: in.UserClientSecret}
 		if in.UserClientSecret == "" {
-			t.client.Settings = Settings{authMethod: {"none"}}
+			t.client.Settings = keymanagers.Settings{keymanagers.AuthMethod: {"none"}}
 		}
 	}
 	if t.isOurs = t.client.ID == ""; t.isOurs {
@@ -136,10 +137,11 @@ func (r *Registry) BeginSignIn(
 		}
 	}
 
-	if len(TokenParameters(m)) == 0 && len(m.GetDefaultAudience()) == 0 && !is[Preparer](l.connector) { // no other way to an audience
+	if len(keymanagers.TokenParameters(m)) == 0 && len(m.GetDefaultAudience()) == 0 &&
+		!keymanagers.Implements[keymanagers.Preparer](l.connector) { // no other way to an audience
 		t.client.Resource = l.resource()
 	}
-	at.RawQuery = t.addRequest(at.Query(), TokenParameters(m)).Encode()
+	at.RawQuery = t.addRequest(at.Query(), keymanagers.TokenParameters(m)).Encode()
 
 	sealed, err := l.sealTicket(t)
 	if err != nil && t.isOurs {
@@ -180,15 +182,15 @@ func (l *life) chooseUserScopes() []string {
 	if likely := l.likelyScopes(); len(scopes) == 0 && len(likely) > 0 {
 		scopes = likely[:1]
 	}
-	impliesOpenID := len(l.published.Scopes) == 0 && strings.HasSuffix(l.draft.GetWellKnownUrl(), openIDDocument)
+	impliesOpenID := len(l.published.Scopes) == 0 && strings.HasSuffix(l.draft.GetWellKnownUrl(), keymanagers.OpenIDDocument)
 	if impliesOpenID || slices.Contains(l.published.Scopes, "openid") {
-		scopes = union(scopes, []string{"openid"})
+		scopes = keymanagers.Union(scopes, []string{"openid"})
 	}
-	if l.draft.GetType() == genericType && containsAll(l.published.Scopes, []string{"openid", "profile"}) {
-		scopes = union(scopes, []string{"profile"})
+	if l.draft.GetType() == keymanagers.GenericType && containsAll(l.published.Scopes, []string{"openid", "profile"}) {
+		scopes = keymanagers.Union(scopes, []string{"profile"})
 	}
 	if l.in.ClientID+l.in.UserClientID == "" && slices.Contains(l.published.Scopes, "offline_access") { // a given client may lack it
-		scopes = union(scopes, []string{"offline_access"})
+		scopes = keymanagers.Union(scopes, []string{"offline_access"})
 	}
 	return scopes
 }
@@ -205,7 +207,7 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 	if err != nil {
 		return err
 	}
-	want := Client{
+	want := keymanagers.Client{
 		Name: newCheckName(), Title: checkTitle, GrantTypes: []string{codeGrant}, RedirectURIs: []string{t.redirectURI}, Settings: settings,
 	}
 	if l.offers("refresh_token") {
@@ -213,16 +215,16 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 	}
 
 	_ = l.createScopes(ctx) // the check reports a scope that her token lacks
-	var answer Client
+	var answer keymanagers.Client
 	tries := slices.CompactFunc([][]string{t.scopes, without(t.scopes, userScopes...), nil}, slices.Equal)
 	for _, want.Scopes = range tries {
 		answer, err = l.connector.Create(ctx, want)
-		if _, isInvalid := errors.AsType[*validation.FieldError](err); !isInvalid && !errors.Is(err, ErrRefused) {
+		if _, isInvalid := errors.AsType[*validation.FieldError](err); !isInvalid && !errors.Is(err, keymanagers.ErrRefused) {
 			break
 		}
 	}
 	if err != nil {
-		return &TargetError{Field: "client_id", Detail: fmt.Sprintf(
+		return &keymanagers.TargetError{Field: "client_id", Detail: fmt.Sprintf(
 			"no client for the sign-in could be created; run the check without one first, and save what it proposes: %v%s", err, l.removeRemains(ctx, want))}
 	}
 
@@ -242,7 +244,7 @@ func (l *life) finishSignIn(ctx context.Context) error {
 		back = &url.URL{}
 	}
 	answer := back.Query()
-	redeemer, ok := l.connector.(CodeRedeemer)
+	redeemer, ok := l.connector.(keymanagers.CodeRedeemer)
 	switch {
 	case l.in.RedirectedTo == "":
 		return errors.New("nobody has signed in")
@@ -256,13 +258,13 @@ func (l *life) finishSignIn(ctx context.Context) error {
 		return errors.New("the connection does not work")
 	}
 
-	code := Code{Value: answer.Get("code"), RedirectURI: t.redirectURI, Verifier: t.verifier}
+	code := keymanagers.Code{Value: answer.Get("code"), RedirectURI: t.redirectURI, Verifier: t.verifier}
 	token, err := redeemer.RedeemCode(ctx, t.client, code)
-	if refusesClient(err) && t.client.usesSecret() {
+	if keymanagers.RefusesClient(err) && t.client.UsesSecret() {
 		other := withOtherMethod(t.client)
 		if second, errOther := redeemer.RedeemCode(ctx, other, code); errOther == nil {
 			t.client, token, err = other, second, nil
-			method := other.Settings.Get(authMethod)
+			method := other.Settings.Get(keymanagers.AuthMethod)
 			l.out.addNote("user_client_secret", "let applications that sign users in use "+method,
 				"the server takes the secret of her client only with %s", method)
 		}
@@ -284,7 +286,7 @@ func (l *life) refresh(ctx context.Context) {
 	case !l.user.isFresh:
 		l.skip("", "the check uses up only the refresh token of its own sign-in", step)
 		return
-	case l.user.refreshToken == "" || !is[Refresher](l.connector):
+	case l.user.refreshToken == "" || !keymanagers.Implements[keymanagers.Refresher](l.connector):
 		l.skip("", "she has no refresh token", step)
 		return
 	case l.userPassed == nil:
@@ -294,7 +296,7 @@ func (l *life) refresh(ctx context.Context) {
 
 	verdict, err := l.renewAndCall(ctx)
 	switch {
-	case isOutage(ctx, err):
+	case keymanagers.IsOutage(ctx, err):
 		l.skip("try again when the server answers", err.Error(), step)
 	case err != nil:
 		l.fail(step, "let the client use the refresh token grant", "her refresh token gets no new tokens: %v", err)
@@ -309,7 +311,7 @@ func (l *life) refresh(ctx context.Context) {
 func (l *life) renewAndCall(ctx context.Context) (Verdict, error) {
 	client := l.ticket.client
 	client.Resource = "" // client libraries do not repeat it
-	token, err := l.connector.(Refresher).Refresh(ctx, client, l.user.refreshToken)
+	token, err := l.connector.(keymanagers.Refresher).Refresh(ctx, client, l.user.refreshToken)
 	if err != nil {
 		return Verdict{}, err
 	}
@@ -324,11 +326,11 @@ func (l *life) adviseOnRefresh(ctx context.Context, refusal Verdict) {
 	const step, format = stepRefresh, "after a refresh, an API refuses her token with %s"
 	resource := l.ticket.client.Resource
 	form := url.Values{}
-	maps.Copy(form, TokenParameters(l.draft))
+	maps.Copy(form, keymanagers.TokenParameters(l.draft))
 	form.Set("resource", resource)
-	remedy := Settings{TokenParametersField: {strings.NewReplacer("%3A", ":", "%2F", "/").Replace(form.Encode())}}
+	remedy := keymanagers.Settings{keymanagers.TokenParametersField: {strings.NewReplacer("%3A", ":", "%2F", "/").Replace(form.Encode())}}
 	// Without resource, some servers leave out the audience, and oidc-provider issues an opaque token in place of a JWT.
-	mayHelp := resource != "" && l.draft.GetType() == genericType
+	mayHelp := resource != "" && l.draft.GetType() == keymanagers.GenericType
 
 	if mayHelp && len(l.in.Audience) == 0 {
 		f := l.fail(step, "let applications repeat resource in each token request; name the audience, and the check tries that", format,
@@ -337,7 +339,7 @@ func (l *life) adviseOnRefresh(ctx context.Context, refusal Verdict) {
 		return
 	}
 	if mayHelp {
-		change := l.trySettings([]Settings{remedy}, func() bool {
+		change := l.trySettings([]keymanagers.Settings{remedy}, func() bool {
 			verdict, _ := l.renewAndCall(ctx) // an error is no acceptance
 			return verdict.Accepted
 		})
@@ -352,7 +354,7 @@ func (l *life) adviseOnRefresh(ctx context.Context, refusal Verdict) {
 // endSignIn revokes the tokens of the sign-in, and deletes its client if the check has created it.
 func (l *life) endSignIn(ctx context.Context) {
 	t := l.ticket
-	if revoker, ok := l.connector.(TokenRevoker); ok && l.user.isFresh {
+	if revoker, ok := l.connector.(keymanagers.TokenRevoker); ok && l.user.isFresh {
 		for _, token := range without([]string{l.user.refreshToken, l.user.token}, "") {
 			_ = revoker.RevokeToken(ctx, t.client, token) // the step revocation reports on this
 		}

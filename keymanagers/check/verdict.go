@@ -1,8 +1,10 @@
-package keymanagers
+package check
 
 import (
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 const (
@@ -39,7 +41,7 @@ func (l *life) sumUp() Finding {
 		case f.Works == WorksUntested:
 			unproven = append(unproven, f.Step)
 		default:
-			failed = union(failed, []string{f.Step})
+			failed = keymanagers.Union(failed, []string{f.Step})
 		}
 	}
 

@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/wording"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // patch is a merge patch of a key manager (RFC 7396).
@@ -101,7 +102,7 @@ func (l *life) userFlags() string {
 	id := l.userClientID()
 	canRegister := l.isOurs || l.ticket != nil && l.ticket.isOurs
 	switch {
-	case l.draft.GetEndpoints().GetAuthorize() == "" || !is[CodeRedeemer](l.connector):
+	case l.draft.GetEndpoints().GetAuthorize() == "" || !keymanagers.Implements[keymanagers.CodeRedeemer](l.connector):
 		return l.fileFlags()
 	case id == "" && canRegister && l.offers(codeGrant):
 		return "--sign-in"
@@ -188,7 +189,7 @@ func (l *life) tryChange(ctx context.Context, change patch, works func() bool) b
 
 	l.draft = m
 	admitsMachine := func() bool { return l.passed == nil || l.judgeCall(ctx, l.machine.token, *l.passed).Accepted }
-	if l.r.checkReading(m) != nil || !works() || !admitsMachine() {
+	if l.r.CheckReading(m) != nil || !works() || !admitsMachine() {
 		l.draft = before
 		return false
 	}

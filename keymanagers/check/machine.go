@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
@@ -7,28 +7,30 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // ownClient returns Keyraft's own client at the server if that stands in for a developer's, and otherwise "".
 func (l *life) ownClient() string {
-	if own, ok := l.connector.(OwnTokenIssuer); ok && l.client.ID == "" && !l.in.IsGuest {
+	if own, ok := l.connector.(keymanagers.OwnTokenIssuer); ok && l.client.ID == "" && !l.in.IsGuest {
 		return own.OwnClientID()
 	}
 	return ""
 }
 
 // issue gets a token for the client, or without one for Keyraft's own.
-func (l *life) issue(ctx context.Context, scopes []string) (Token, error) {
+func (l *life) issue(ctx context.Context, scopes []string) (keymanagers.Token, error) {
 	if l.ownClient() != "" {
-		return l.connector.(OwnTokenIssuer).OwnToken(ctx, l.client.Resource, scopes)
+		return l.connector.(keymanagers.OwnTokenIssuer).OwnToken(ctx, l.client.Resource, scopes)
 	}
-	return l.connector.(TokenIssuer).Token(ctx, l.client, scopes)
+	return l.connector.(keymanagers.TokenIssuer).Token(ctx, l.client, scopes)
 }
 
 // getToken gets a token for the client.
 func (l *life) getToken(ctx context.Context) {
 	const step = stepAccessToken
-	own, ok := l.ownClient(), is[TokenIssuer](l.connector)
+	own, ok := l.ownClient(), keymanagers.Implements[keymanagers.TokenIssuer](l.connector)
 	switch {
 	case l.client.ID == "" && own == "":
 		l.skip(bringClient, "there is no client", step)
@@ -36,7 +38,7 @@ func (l *life) getToken(ctx context.Context) {
 	case !ok:
 		l.skip("give the check an access token", "the connector asks for no tokens", step)
 		return
-	case l.isOurs && !l.offersMachines() && !slices.Contains(l.client.GrantTypes, machineGrant):
+	case l.isOurs && !l.offersMachines() && !slices.Contains(l.client.GrantTypes, keymanagers.MachineGrant):
 		l.skip(bringClient, "the client lacks the client credentials grant", step)
 		return
 	}
@@ -44,9 +46,9 @@ func (l *life) getToken(ctx context.Context) {
 	var err error
 	l.settle(ctx, func() bool {
 		err = l.askForToken(ctx)
-		return !l.isOurs || !refusesClient(err)
+		return !l.isOurs || !keymanagers.RefusesClient(err)
 	})
-	if own == "" && refusesClient(err) && l.tryOtherMethod(ctx, err) {
+	if own == "" && keymanagers.RefusesClient(err) && l.tryOtherMethod(ctx, err) {
 		err = nil
 	}
 	if err != nil && own != "" {
@@ -63,22 +65,22 @@ func (l *life) getToken(ctx context.Context) {
 		if l.client.Resource != "" {
 			f.Detail += " and the resource " + l.client.Resource
 		}
-		if !l.offersMachines() && !slices.Contains(l.published.GrantTypes, machineGrant) { // else the administrator has removed it
-			patch := map[string]any{"grant_types": append(slices.Clone(l.draft.GetGrantTypes()), machineGrant)}
-			l.out.addNote("grant_types", adviceToSave(patch), "developers cannot choose %s, which the server has but does not publish", machineGrant)
+		if !l.offersMachines() && !slices.Contains(l.published.GrantTypes, keymanagers.MachineGrant) { // else the administrator has removed it
+			patch := map[string]any{"grant_types": append(slices.Clone(l.draft.GetGrantTypes()), keymanagers.MachineGrant)}
+			l.out.addNote("grant_types", adviceToSave(patch), "developers cannot choose %s, which the server has but does not publish", keymanagers.MachineGrant)
 			l.out.last().Settings = patch
 		}
 		return
 	}
 
 	const fix = "let the client use the client credentials grant, and name scopes that it may have"
-	mayLackScope := codeOf(err) == "invalid_scope" && !l.hasUser()
-	switch secret, _ := TrySecret(ctx, l.connector, l.client); {
-	case secret == SecretWorks && !l.isOurs && mayLackScope:
+	mayLackScope := keymanagers.CodeOf(err) == "invalid_scope" && !l.hasUser()
+	switch secret, _ := keymanagers.TrySecret(ctx, l.connector, l.client); {
+	case secret == keymanagers.SecretWorks && !l.isOurs && mayLackScope:
 		const fix = "name a scope that the client may have; if it is only for users, give the check another one"
 		f := l.add(step, WorksNo, fix, "the client's secret is right, but it gets no token: %v", err)
 		f.Command = l.checkAgain(scopeFlag)
-	case secret == SecretWorks && !l.isOurs:
+	case secret == keymanagers.SecretWorks && !l.isOurs:
 		l.isForUsers = true
 		l.add(step, WorksNo, bringUser, "the client's secret is right, but it gets no token for itself: %v", err)
 	case secret.IsDenied() && !l.isOurs:
@@ -99,7 +101,7 @@ func (l *life) askForToken(ctx context.Context) (err error) {
 	tries := [][]string{without(l.in.Scopes, userScopes...)} // those are for the sign-in
 	if len(tries[0]) == 0 {
 		tries = nil
-		for _, scope := range union(l.asked, l.likelyScopes()) {
+		for _, scope := range keymanagers.Union(l.asked, l.likelyScopes()) {
 			tries = append(tries, []string{scope})
 		}
 		tries = append(tries, nil)
@@ -111,7 +113,7 @@ func (l *life) askForToken(ctx context.Context) (err error) {
 
 	for _, l.client.Resource = range resources {
 		for _, l.asked = range tries {
-			if l.token, err = l.issue(ctx, l.asked); err == nil || isOutage(ctx, err) {
+			if l.token, err = l.issue(ctx, l.asked); err == nil || keymanagers.IsOutage(ctx, err) {
 				return err
 			}
 		}
@@ -120,15 +122,15 @@ func (l *life) askForToken(ctx context.Context) (err error) {
 }
 
 // withOtherMethod returns the client with its secret in the form instead of the header, or the other way round.
-func withOtherMethod(c Client) Client {
-	method := secretInForm
-	if c.Settings.Get(authMethod) == secretInForm {
-		method = secretInHeader
+func withOtherMethod(c keymanagers.Client) keymanagers.Client {
+	method := keymanagers.SecretInForm
+	if c.Settings.Get(keymanagers.AuthMethod) == keymanagers.SecretInForm {
+		method = keymanagers.SecretInHeader
 	}
 
-	settings := Settings{}
+	settings := keymanagers.Settings{}
 	maps.Copy(settings, c.Settings)
-	settings[authMethod] = []string{method}
+	settings[keymanagers.AuthMethod] = []string{method}
 	c.Settings = settings
 	return c
 }
@@ -138,7 +140,7 @@ func withOtherMethod(c Client) Client {
 func (l *life) tryOtherMethod(ctx context.Context, refusal error) bool {
 	const step = "client_secret"
 	client := l.client
-	if !client.usesSecret() {
+	if !client.UsesSecret() {
 		return false
 	}
 	l.client = withOtherMethod(client)
@@ -147,7 +149,7 @@ func (l *life) tryOtherMethod(ctx context.Context, refusal error) bool {
 		return false
 	}
 
-	method := l.client.Settings.Get(authMethod)
+	method := l.client.Settings.Get(keymanagers.AuthMethod)
 	detail := fmt.Sprintf("the server takes the client's secret only with %s, and otherwise answers: %v", method, refusal)
 	if !l.isOurs {
 		l.out.addNote(step, "let its application use "+method, "%s", detail)
@@ -155,14 +157,14 @@ func (l *life) tryOtherMethod(ctx context.Context, refusal error) bool {
 	}
 
 	var change patch
-	if l.draft.GetType() == genericType && l.in.Settings[authMethod] == nil {
-		change = l.trySettings([]Settings{{authMethod: {method}}}, func() bool {
-			err := l.connector.(Prober).ProbeConnection(ctx) // the setting counts for Keyraft's own client too
-			return err == nil || errors.Is(err, ErrNotTested)
+	if l.draft.GetType() == keymanagers.GenericType && l.in.Settings[keymanagers.AuthMethod] == nil {
+		change = l.trySettings([]keymanagers.Settings{{keymanagers.AuthMethod: {method}}}, func() bool {
+			err := l.connector.(keymanagers.Prober).ProbeConnection(ctx) // the setting counts for Keyraft's own client too
+			return err == nil || errors.Is(err, keymanagers.ErrNotTested)
 		})
 	}
 	if change == nil {
-		l.out.addNote(step, "tell developers to choose "+method+" as the "+authMethod+" of their keys", "%s", detail)
+		l.out.addNote(step, "tell developers to choose "+method+" as the "+keymanagers.AuthMethod+" of their keys", "%s", detail)
 		return true
 	}
 	l.propose(step, change, "%s", detail)
@@ -176,7 +178,7 @@ func (l *life) borrowOwnToken(ctx context.Context) {
 		return
 	}
 
-	l.client = Client{}
+	l.client = keymanagers.Client{}
 	own := l.ownClient()
 	if own == "" || l.askForToken(ctx) != nil {
 		return

@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
@@ -16,13 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
-)
-
-// The steps of a check after which it tries a vendor's Remedies.
-const (
-	StepCredentials   = "token"
-	StepRegistration  = "registration"
-	StepIntrospection = "introspection"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 const (
@@ -47,32 +41,31 @@ const (
 	stepLifetime      = "lifetime"
 	stepUserDeletion  = "user_deletion"
 
-	machineGrant = "client_credentials"
-	bringClient  = "give the check the ID and secret of a client with the client credentials grant"
-	bringUser    = "let a user sign in, or " + bringTokens
-	bringTokens  = "give the check a user's tokens"
-	mendGateway  = "mend the step gateway first"
-	checkTitle   = "Keyraft's check"
+	bringClient = "give the check the ID and secret of a client with the client credentials grant"
+	bringUser   = "let a user sign in, or " + bringTokens
+	bringTokens = "give the check a user's tokens"
+	mendGateway = "mend the step gateway first"
+	checkTitle  = "Keyraft's check"
 )
 
 // life is one run of a check through a key's life. Each step adds one finding, and goes on with the settings that the
 // steps before it have proposed.
 type life struct {
-	r      *Registry
+	r      *keymanagers.Registry
 	v      *state.View
-	in     CheckRequest
+	in     Request
 	out    *report
-	vendor Vendor
+	vendor keymanagers.Vendor
 
-	draft     *state.KeyManager // the key manager with the proposed settings
-	connector Connector         // of draft; nil if it cannot be built
-	published metadata          // empty without a discovery document
+	draft     *state.KeyManager     // the key manager with the proposed settings
+	connector keymanagers.Connector // of draft; nil if it cannot be built
+	published keymanagers.Metadata  // empty without a discovery document
 
-	client     Client // without an ID until there is one
-	isOurs     bool   // the check has created the client
-	isForUsers bool   // the given client gets no token for itself
+	client     keymanagers.Client // without an ID until there is one
+	isOurs     bool               // the check has created the client
+	isForUsers bool               // the given client gets no token for itself
 	asked      []string
-	token      Token // the client's, or without a client that of Keyraft's own
+	token      keymanagers.Token // the client's, or without a client that of Keyraft's own
 
 	start       time.Time    // at in.Now
 	apis        []*state.API // that take the key manager, the one to imitate first; nil if the request has an audience
@@ -88,10 +81,11 @@ type life struct {
 	proposal    patch   // see takeProposal
 }
 
-func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, out *report) (l *life, err error) {
-	l = &life{r: r, v: v, in: in, out: out, draft: proto.CloneOf(m), vendor: r.ClaimsOf(m.GetType())}
+func newLife(r *keymanagers.Registry, v *state.View, m *state.KeyManager, in Request, out *report) (l *life, err error) {
+	l = &life{r: r, v: v, in: in, out: out, draft: proto.CloneOf(m)}
+	l.vendor, _ = r.Vendor(m.GetType())
 	l.draft.Disabled = false // so that it can be proven before it is enabled
-	l.client = Client{ID: in.ClientID, Secret: in.ClientSecret, Scopes: in.Scopes}
+	l.client = keymanagers.Client{ID: in.ClientID, Secret: in.ClientSecret, Scopes: in.Scopes}
 	l.start = time.Now()
 	given := sample{token: in.Token.Reveal(), clientID: cmp.Or(in.UserClientID, in.ClientID), scopes: in.Scopes}
 	l.user = userTokens{given, in.IDToken.Reveal(), in.RefreshToken.Reveal()}
@@ -113,10 +107,10 @@ func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, 
 	if !in.IsGuest {
 		return l, nil
 	}
-	if err := CheckNotOwnClient(m, "client_id", in.ClientID); err != nil {
+	if err := keymanagers.CheckNotOwnClient(m, "client_id", in.ClientID); err != nil {
 		return nil, err
 	}
-	if err := CheckNotOwnClient(m, "user_client_id", in.UserClientID); err != nil {
+	if err := keymanagers.CheckNotOwnClient(m, "user_client_id", in.UserClientID); err != nil {
 		return nil, err
 	}
 	l.draft.Registration = m.GetRegistration() && !m.GetDisabled()
@@ -167,15 +161,15 @@ func (l *life) live(ctx context.Context) {
 
 	switch {
 	case l.in.ClientID != "" && l.draft.GetRegistration():
-		l.skip("", "the check uses the client that it was given", StepRegistration)
+		l.skip("", "the check uses the client that it was given", keymanagers.StepRegistration)
 	case !l.draft.GetRegistration():
-		f := l.add(StepRegistration, WorksNo, "developers must map clients that exist there", "registration is off, so Keyraft creates no clients there")
-		if l.draft.GetType() == genericType && l.draft.GetEndpoints().GetRegister() == "" && l.in.ClientID == "" {
+		f := l.add(keymanagers.StepRegistration, WorksNo, "developers must map clients that exist there", "registration is off, so Keyraft creates no clients there")
+		if l.draft.GetType() == keymanagers.GenericType && l.draft.GetEndpoints().GetRegister() == "" && l.in.ClientID == "" {
 			f.Fix += ", unless the server has a registration endpoint that it does not publish"
 			f.Command = l.setEndpointCommand("register", patch{"registration": true})
 		}
 	case !mayCall:
-		l.skip("correct the connection first", "the connection does not work", StepRegistration)
+		l.skip("correct the connection first", "the connection does not work", keymanagers.StepRegistration)
 	default:
 		l.create(ctx)
 	}
@@ -217,13 +211,13 @@ func (l *life) live(ctx context.Context) {
 
 // connect builds the connector and tries its credentials. It returns false if they have failed.
 func (l *life) connect(ctx context.Context) bool {
-	const step = StepCredentials
+	const step = keymanagers.StepCredentials
 	connector, err := l.r.ConnectorFor(l.v, l.draft)
 	if err == nil {
 		l.connector = connector
 	}
 
-	if !needsConnector(l.draft) {
+	if !keymanagers.NeedsConnector(l.draft) {
 		l.out.addOK(step, "nothing is done there on behalf of developers, so no credentials are needed")
 		return err == nil
 	}
@@ -233,17 +227,17 @@ func (l *life) connect(ctx context.Context) bool {
 	}
 
 	probe := func() error {
-		if prober, ok := l.connector.(Prober); ok {
+		if prober, ok := l.connector.(keymanagers.Prober); ok {
 			return prober.ProbeConnection(ctx)
 		}
-		return ErrNotTested
+		return keymanagers.ErrNotTested
 	}
 	switch err := probe(); {
 	case err == nil:
 		l.out.addOK(step, "the connection's credentials are valid")
-	case errors.Is(err, ErrNotTested):
+	case errors.Is(err, keymanagers.ErrNotTested):
 		l.out.addNote(step, "look at the step registration", "this connector has no way to try its credentials without changing anything")
-	case isOutage(ctx, err):
+	case keymanagers.IsOutage(ctx, err):
 		l.out.addProblem(step, "try again when the server answers", "%v", err)
 		return false
 	default:
@@ -265,22 +259,22 @@ func (l *life) tryRemedies(step string, works func() bool) map[string]any {
 	}
 	remedies := l.vendor.Remedies(step, l.published.Scopes)
 	for _, remedy := range remedies { // what the administrator has chosen stays
-		maps.DeleteFunc(remedy, func(name string, _ []string) bool { return settingOf(l.draft, name) != nil })
+		maps.DeleteFunc(remedy, func(name string, _ []string) bool { return keymanagers.SettingOf(l.draft, name) != nil })
 	}
 	return l.trySettings(remedies, works)
 }
 
 // trySettings is tryRemedies for the given changes of the connection.
-func (l *life) trySettings(remedies []Settings, works func() bool) patch {
+func (l *life) trySettings(remedies []keymanagers.Settings, works func() bool) patch {
 	draft, connector := l.draft, l.connector
 	for _, remedy := range remedies {
 		l.draft = proto.CloneOf(draft)
-		l.draft.Generation = draftGeneration
+		l.draft.Generation = keymanagers.DraftGeneration
 		l.draft.Connection = slices.DeleteFunc(l.draft.Connection, func(s *state.ConnectorSetting) bool { return remedy[s.GetName()] != nil })
 		fields := map[string]any{}
 		for name, values := range remedy {
 			l.draft.Connection = append(l.draft.Connection, &state.ConnectorSetting{Name: name, Values: values})
-			fields[name] = l.vendor.settingValue(name, values[0])
+			fields[name] = settingValue(l.vendor, name, values[0])
 		}
 
 		var err error
@@ -295,8 +289,8 @@ func (l *life) trySettings(remedies []Settings, works func() bool) patch {
 }
 
 // settingValue returns the value of a connection field with its JSON type.
-func (v Vendor) settingValue(name, value string) any {
-	if slices.ContainsFunc(v.Connection, func(f Field) bool { return f.Name == name && f.Kind == KindFlag }) {
+func settingValue(v keymanagers.Vendor, name, value string) any {
+	if slices.ContainsFunc(v.Connection, func(f keymanagers.Field) bool { return f.Name == name && f.Kind == keymanagers.KindFlag }) {
 		return value == "true"
 	}
 	return value
@@ -313,9 +307,9 @@ func (l *life) likelyScopes() []string {
 	}
 
 	shared := without(own, without(own, l.published.Scopes...)...)
-	all := slices.DeleteFunc(union(shared, l.published.Scopes, own), func(scope string) bool {
+	all := slices.DeleteFunc(keymanagers.Union(shared, l.published.Scopes, own), func(scope string) bool {
 		return l.vendor.CheckUnprivileged(l.draft, []string{scope}, nil) != nil || strings.HasPrefix(scope, oauth.OwnScopes) ||
-			!oauth.ValidScope(scope) || len(scope) > maxName || slices.Contains(userScopes, scope)
+			!oauth.ValidScope(scope) || len(scope) > keymanagers.MaxName || slices.Contains(userScopes, scope)
 	})
 	return all[:min(len(all), 3)]
 }
@@ -327,15 +321,15 @@ func newCheckName() string { return "keyraft-check-" + strings.ToLower(rand.Text
 
 // create registers a client as it would for a developer.
 func (l *life) create(ctx context.Context) {
-	const step = StepRegistration
+	const step = keymanagers.StepRegistration
 	settings, err := l.r.ResolveSettings(l.v, l.draft, l.in.Settings)
 	if err != nil {
 		l.skip("give the check this field in additional_properties", err.Error(), step)
 		return
 	}
-	want := Client{
+	want := keymanagers.Client{
 		Name: newCheckName(), Title: checkTitle,
-		GrantTypes: []string{machineGrant}, Scopes: l.in.Scopes, Settings: settings,
+		GrantTypes: []string{keymanagers.MachineGrant}, Scopes: l.in.Scopes, Settings: settings,
 	}
 	if likely := l.likelyScopes(); len(want.Scopes) == 0 && len(likely) > 0 {
 		want.Scopes = likely[:1]
@@ -350,17 +344,17 @@ func (l *life) create(ctx context.Context) {
 			return false
 		}
 		ask := want
-		var answer Client
+		var answer keymanagers.Client
 		answer, last = l.connector.Create(ctx, ask)
-		if errors.Is(last, ErrRefused) && len(l.in.Scopes) == 0 && len(ask.Scopes) > 0 {
+		if errors.Is(last, keymanagers.ErrRefused) && len(l.in.Scopes) == 0 && len(ask.Scopes) > 0 {
 			ask.Scopes = nil
 			if answer, last = l.connector.Create(ctx, ask); last == nil {
 				remarks = append(remarks, fmt.Sprintf("it refused a client with the scope %s", want.Scopes[0]))
 			}
 		}
-		if errors.Is(last, ErrRefused) && !l.offersMachines() {
+		if errors.Is(last, keymanagers.ErrRefused) && !l.offersMachines() {
 			ask.GrantTypes = []string{codeGrant}
-			ask.RedirectURIs = []string{UnusedRedirectURI}
+			ask.RedirectURIs = []string{keymanagers.UnusedRedirectURI}
 			answer, last = l.connector.Create(ctx, ask)
 		}
 		if last != nil {
@@ -402,13 +396,14 @@ func (l *life) create(ctx context.Context) {
 	f := l.fail(step, "", "developers would get no keys: %v%s", err, l.removeRemains(ctx, want))
 	f.change = patch{"registration": false}
 	switch {
-	case HasDetail(err, machineGrant):
-		f.Fix = "let new clients have " + machineGrant + " there, or remove it from grant_types"
+	case keymanagers.HasDetail(err, keymanagers.MachineGrant):
+		f.Fix = "let new clients have " + keymanagers.MachineGrant + " there, or remove it from grant_types"
 		f.change = nil
-	case isOutage(ctx, err):
+	case keymanagers.IsOutage(ctx, err):
 		f.Fix = "try again when the server answers, or turn registration off"
 		f.change = nil
-	case l.draft.GetType() == genericType && (errors.Is(err, ErrCredentials) || HasDetail(err, "access_denied")):
+	case l.draft.GetType() == keymanagers.GenericType &&
+		(errors.Is(err, keymanagers.ErrCredentials) || keymanagers.HasDetail(err, "access_denied")):
 		f.Fix = "get a token for registrations from the server, and set it as the connection's initial_access_token; or turn registration off"
 	default:
 		f.Fix = "check endpoints.register, and give the connection the right to create clients, or turn registration off"
@@ -420,30 +415,30 @@ func (l *life) offers(grant string) bool {
 	return len(l.draft.GetGrantTypes()) == 0 || slices.Contains(l.draft.GetGrantTypes(), grant)
 }
 
-func (l *life) offersMachines() bool { return l.offers(machineGrant) }
+func (l *life) offersMachines() bool { return l.offers(keymanagers.MachineGrant) }
 
 func mayHaveCreated(ctx context.Context, err error) bool {
-	return isOutage(ctx, err) || errors.Is(err, ErrBadResponse)
+	return keymanagers.IsOutage(ctx, err) || errors.Is(err, keymanagers.ErrBadResponse)
 }
 
 // removeRemains deletes the client that a failed creation may have left. If it cannot, it returns a sentence that
 // names the client. Even a refusal may come after the server has stored it.
-func (l *life) removeRemains(ctx context.Context, want Client) string {
+func (l *life) removeRemains(ctx context.Context, want keymanagers.Client) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 	defer cancel()
 
 	var err error
-	if want.ID, err = FindClientID(ctx, l.connector, want.Name); want.ID != "" {
-		err = DeleteClient(ctx, l.connector, &want)
+	if want.ID, err = keymanagers.FindClientID(ctx, l.connector, want.Name); want.ID != "" {
+		err = keymanagers.DeleteClient(ctx, l.connector, &want)
 	}
-	if err == nil && is[Lister](l.connector) {
+	if err == nil && keymanagers.Implements[keymanagers.Lister](l.connector) {
 		return ""
 	}
 	return fmt.Sprintf(". If the server has stored clients all the same, they are named %q; delete them", want.Name)
 }
 
 // describeAnswer lists what a server has done differently than it was asked.
-func describeAnswer(asked, got, answer Client) (remarks []string) {
+func describeAnswer(asked, got, answer keymanagers.Client) (remarks []string) {
 	compare := func(what string, asked, got []string) {
 		if !slices.Equal(slices.Sorted(slices.Values(asked)), slices.Sorted(slices.Values(got))) {
 			remarks = append(remarks, fmt.Sprintf("its %s are [%s] instead of %v", what, toPrintable(strings.Join(got, " ")), asked))
@@ -473,7 +468,7 @@ func (l *life) settle(ctx context.Context, try func() bool) {
 // askTooMuch asks for scopes that the client was not registered with.
 func (l *life) askTooMuch(ctx context.Context) {
 	const step = stepExtraScope
-	issuer, ok := l.connector.(TokenIssuer)
+	issuer, ok := l.connector.(keymanagers.TokenIssuer)
 	if !ok || l.token.AccessToken == "" || l.client.ID == "" {
 		l.skip(bringClient, "no developer's client has a token", step)
 		return
@@ -483,7 +478,7 @@ func (l *life) askTooMuch(ctx context.Context) {
 	if l.isOurs { // the scopes of another client are not known
 		// The server may have added some. A connector leaves those that every client has out of its other answers.
 		present, _ := l.connector.Read(ctx, l.client) // if it cannot, the others must do
-		extras = slices.DeleteFunc(union(union(l.likelyScopes(), l.client.Scopes), present.Scopes), func(scope string) bool {
+		extras = slices.DeleteFunc(keymanagers.Union(l.likelyScopes(), l.client.Scopes, present.Scopes), func(scope string) bool {
 			return slices.Contains(l.asked, scope) || slices.Contains(userScopes, scope)
 		})
 	}
@@ -491,7 +486,7 @@ func (l *life) askTooMuch(ctx context.Context) {
 
 	for _, extra := range extras {
 		token, err := issuer.Token(ctx, l.client, append(slices.Clone(l.asked), extra))
-		if isOutage(ctx, err) {
+		if keymanagers.IsOutage(ctx, err) {
 			l.skip("try again when the server answers", err.Error(), step)
 			return
 		}
@@ -524,8 +519,8 @@ func (l *life) askTooMuch(ctx context.Context) {
 }
 
 // discard revokes a token that the check no longer needs, if the server can.
-func (l *life) discard(ctx context.Context, token Token) {
-	if revoker, ok := l.connector.(TokenRevoker); ok && l.client.ID != "" && token.AccessToken != l.token.AccessToken {
+func (l *life) discard(ctx context.Context, token keymanagers.Token) {
+	if revoker, ok := l.connector.(keymanagers.TokenRevoker); ok && l.client.ID != "" && token.AccessToken != l.token.AccessToken {
 		_ = revoker.RevokeToken(ctx, l.client, token.AccessToken.Reveal()) // the step revocation reports on this
 	}
 }
@@ -534,7 +529,7 @@ func (l *life) discard(ctx context.Context, token Token) {
 func (l *life) revoke(ctx context.Context) {
 	const step, fix = stepRevocation, "revoke its tokens in Keyraft, which gateways obey"
 	const noWay = "no way to revoke a token at this server is known"
-	revoker, ok := l.connector.(TokenRevoker)
+	revoker, ok := l.connector.(keymanagers.TokenRevoker)
 	token := l.token.AccessToken.Reveal()
 	hasToken := token != "" && l.client.ID != "" // some servers give Keyraft's own client the token that its connector uses
 	switch {
@@ -550,13 +545,13 @@ func (l *life) revoke(ctx context.Context) {
 	refusal := revoker.RevokeToken(ctx, l.client, token)
 	_, lacksEndpoint := errors.AsType[*validation.FieldError](refusal)
 	switch after, err := l.introspect(ctx, token); {
-	case isOutage(ctx, refusal):
+	case keymanagers.IsOutage(ctx, refusal):
 		l.skip("try again when the server answers", refusal.Error(), step)
 	case lacksEndpoint:
 		l.add(step, WorksNo, fix, noWay)
 	case refusal != nil:
 		l.add(step, WorksNo, fix, "%v", refusal)
-	case !before.Active || isOutage(ctx, err):
+	case !before.Active || keymanagers.IsOutage(ctx, err):
 		l.skip(fix, "the server took the request, but without introspection its effect cannot be seen", step)
 	case after.Active:
 		l.add(step, WorksNo, fix, "the server took the request, but still calls the token active")

@@ -30,7 +30,7 @@ func newTestRegistry(t *testing.T) *Registry {
 	t.Helper()
 	r, err := NewRegistry(RegistryConfig{
 		Vendors: []Vendor{{
-			Type: genericType, Application: []Field{{Name: "lifetime", Kind: KindNumber}},
+			Type: GenericType, Application: []Field{{Name: "lifetime", Kind: KindNumber}},
 			Connection: []Field{
 				{Name: "client_id", Kind: KindText, Required: true}, {Name: "pages", Kind: KindNumber}, {Name: "strict", Kind: KindFlag},
 				{Name: "admin_url", Kind: KindURL}, {Name: "flow", Kind: KindSelect, Values: []string{"code"}},
@@ -51,7 +51,7 @@ func newTestRegistry(t *testing.T) *Registry {
 func recordWith(t *testing.T, fields string) *state.KeyManager {
 	t.Helper()
 	m := &state.KeyManager{
-		Tenant: "t", Name: "corp", Type: genericType, Issuer: "https://corp.example", TokenType: TokensDirect,
+		Tenant: "t", Name: "corp", Type: GenericType, Issuer: "https://corp.example", TokenType: TokensDirect,
 		Endpoints:  &state.KeyManagerEndpoints{Jwks: "https://corp.example/jwks", Introspect: "https://corp.example/introspect"},
 		Connection: []*state.ConnectorSetting{{Name: "client_id", Values: []string{"us"}}},
 	}

@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/internal/wording"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // TrialCall is a call to a made-up API that needs no subscription.
@@ -53,7 +54,7 @@ type sample struct {
 	isFresh  bool          // the check has just got it
 }
 
-func newSample(token Token, clientID string, asked []string) sample {
+func newSample(token keymanagers.Token, clientID string, asked []string) sample {
 	if token.Scope != "" { // RFC 6749 §5.1
 		asked = strings.Fields(token.Scope)
 	}
@@ -109,8 +110,8 @@ func (l *life) resource() string {
 }
 
 // prepare gives a client that the check has created the audience, as a subscription would.
-func (l *life) prepare(ctx context.Context, c Client) error {
-	preparer, ok := l.connector.(Preparer)
+func (l *life) prepare(ctx context.Context, c keymanagers.Client) error {
+	preparer, ok := l.connector.(keymanagers.Preparer)
 	unconfirmed := l.in.IsGuest && len(l.in.Audience) > 0
 	if !ok || unconfirmed || len(l.audience) == 0 {
 		return nil
@@ -212,8 +213,8 @@ func (l *life) askForAudience(ctx context.Context, call TrialCall) bool {
 		return false
 	}
 
-	change := l.trySettings(l.vendor.AudienceRemedies(connectionOf(l.draft), l.in.Audience[0]), func() bool {
-		if l.isOurs && settingOf(l.draft, RegistrationMembersField) != nil {
+	change := l.trySettings(l.vendor.AudienceRemedies(keymanagers.ConnectionOf(l.draft), l.in.Audience[0]), func() bool {
+		if l.isOurs && keymanagers.SettingOf(l.draft, keymanagers.RegistrationMembersField) != nil {
 			answer, _ := l.connector.Update(ctx, l.client) // the next token shows whether it has helped
 			l.take(ctx, answer)
 		}
@@ -241,7 +242,7 @@ func (l *life) tryDefaultAudience(ctx context.Context, s sample, call TrialCall)
 	if len(l.in.Audience) == 0 {
 		return
 	}
-	l.tryChange(ctx, patch{"default_audience": union(l.draft.GetDefaultAudience(), l.in.Audience[:1])}, func() bool {
+	l.tryChange(ctx, patch{"default_audience": keymanagers.Union(l.draft.GetDefaultAudience(), l.in.Audience[:1])}, func() bool {
 		return l.judgeCall(ctx, s.token, TrialCall{Audience: call.Audience}).Accepted
 	})
 }
@@ -303,7 +304,7 @@ func (l *life) adviseOnCall(refusal Verdict) (fix, command string) {
 		if others := without(own, l.askerID()); len(others) > 0 { // some servers let only an audience introspect
 			own = others
 		}
-		for _, audience := range union(l.apis[0].GetAudience(), own[:1]) {
+		for _, audience := range keymanagers.Union(l.apis[0].GetAudience(), own[:1]) {
 			words = append(words, "--audience", toPrintable(audience))
 		}
 		return "give the API the token's audience, which its other callers then need too; if your gateways have that, give it to the check",

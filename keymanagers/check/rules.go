@@ -1,4 +1,4 @@
-package keymanagers
+package check
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/lazyregexp"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // proposeRule gives m a rule for its opaque tokens that fits those of no other key manager. second is another token, or "". If there
@@ -20,16 +21,16 @@ func (l *life) proposeRule(m *state.KeyManager, change patch, token, second stri
 	wide := patternOf(token, second)
 	for _, pattern := range l.listPatterns(wide, token) {
 		trial := proto.CloneOf(m)
-		addRule(trial, patch{}, HandlingCustom, pattern)
-		if regexp.MustCompile(anchorPattern(pattern)).MatchString(token) && l.r.checkHandling(l.v, nil, trial) == nil {
-			addRule(m, change, HandlingCustom, pattern)
+		addRule(trial, patch{}, keymanagers.HandlingCustom, pattern)
+		if regexp.MustCompile(keymanagers.AnchorPattern(pattern)).MatchString(token) && l.r.CheckHandling(l.v, nil, trial) == nil {
+			addRule(m, change, keymanagers.HandlingCustom, pattern)
 			return true
 		}
 	}
 
 	trial := proto.CloneOf(m)
-	addRule(trial, patch{}, HandlingCustom, wide)
-	if err := l.r.checkHandling(l.v, nil, trial); err != nil {
+	addRule(trial, patch{}, keymanagers.HandlingCustom, wide)
+	if err := l.r.CheckHandling(l.v, nil, trial); err != nil {
 		l.rivalAdvice = l.adviseOnRival(prefixOf(wide), err)
 	}
 	return false
@@ -48,7 +49,7 @@ func (l *life) listPatterns(wide, token string) []string {
 	for _, rival := range l.v.KeyManagersBeside(l.draft) {
 		for _, rule := range rival.GetTokenHandling() {
 			prefix := rule.GetValue()
-			if rule.GetKind() == HandlingCustom {
+			if rule.GetKind() == keymanagers.HandlingCustom {
 				prefix = prefixOf(prefix)
 			}
 			if narrow := excludePrefix(wide, prefix); narrow != wide {
@@ -66,7 +67,7 @@ func (l *life) adviseOnRival(prefix string, overlap error) Finding {
 		for _, rule := range rival.GetTokenHandling() {
 			rule.Value = excludePrefix(rule.GetValue(), prefix)
 		}
-		if rival.GetTenant() != l.in.Tenant || proto.Equal(rival, other) || l.r.checkHandling(l.v, nil, rival) != nil {
+		if rival.GetTenant() != l.in.Tenant || proto.Equal(rival, other) || l.r.CheckHandling(l.v, nil, rival) != nil {
 			continue
 		}
 
@@ -142,7 +143,7 @@ func (l *life) secondToken(ctx context.Context, s sample) string {
 var (
 	tokenPrefix = lazyregexp.New(`^(?:[A-Za-z]{1,12}[_.:-]){1,3}`)
 	countedRule = lazyregexp.New(`^(\[[^]]+\])\{(\d+)(?:,(\d+))?\}$`) // such as [0-9a-f]{40}
-	uuidToken   = lazyregexp.New(anchorPattern(uuidPattern))
+	uuidToken   = lazyregexp.New(keymanagers.AnchorPattern(uuidPattern))
 )
 
 const (

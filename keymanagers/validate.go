@@ -33,13 +33,13 @@ const (
 
 // Size limits for a key manager record. Lengths are in bytes.
 const (
-	maxName        = 100
+	MaxName        = 100
 	maxDisplayName = 100
 	maxDescription = 1000
-	maxIssuer      = 512
+	MaxIssuer      = 512
 	maxIssuers     = 10 // additional issuers
 	maxClaim       = 100
-	maxURL         = 2048
+	MaxURL         = 2048
 )
 
 // TakenError means that another key manager already has a value that must be unique.
@@ -66,7 +66,7 @@ func (e *TargetError) Error() string { return e.Field + ": " + e.Detail }
 // gives a *validation.FieldError, *TakenError or *TargetError.
 func (r *Registry) PrepareRecord(v *state.View, old, m *state.KeyManager) error {
 	checks := []func(v *state.View, old, m *state.KeyManager) error{
-		r.checkNames, r.checkIssuers, r.checkEndpoints, r.checkKeys, r.checkClaims, r.checkHandling, r.admitConnection,
+		r.checkNames, r.CheckIssuers, r.CheckEndpoints, r.CheckKeys, r.checkClaims, r.CheckHandling, r.admitConnection,
 	}
 	if m.GetName() == match.Resident {
 		checks = []func(v *state.View, old, m *state.KeyManager) error{r.checkNames, checkResident, r.checkConstraints}
@@ -81,7 +81,7 @@ func (r *Registry) PrepareRecord(v *state.View, old, m *state.KeyManager) error 
 
 // CheckTokenRules returns a *TakenError if a token could belong both to m and to another key manager.
 func (r *Registry) CheckTokenRules(v *state.View, m *state.KeyManager) error {
-	return r.checkHandling(v, m, proto.CloneOf(m))
+	return r.CheckHandling(v, m, proto.CloneOf(m))
 }
 
 // checkResident rejects changes to the fixed settings of the built-in key manager. It clears the computed
@@ -148,14 +148,14 @@ func findExternalSetting(m *state.KeyManager) string {
 
 func (r *Registry) checkNames(v *state.View, old, m *state.KeyManager) error {
 	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@:"
-	if name := m.GetName(); strings.Trim(name, ".") == "" || len(name) > maxName || strings.Trim(name, alphabet) != "" {
-		return validation.Errorf("name", "1 to %d letters, digits and . _ - @ :, without spaces; use display_name for a readable name", maxName)
+	if name := m.GetName(); strings.Trim(name, ".") == "" || len(name) > MaxName || strings.Trim(name, alphabet) != "" {
+		return validation.Errorf("name", "1 to %d letters, digits and . _ - @ :, without spaces; use display_name for a readable name", MaxName)
 	}
 	if m.GetName() == "all" {
 		return validation.Errorf("name", "in an API, \"all\" stands for every key manager; choose another name")
 	}
 
-	if len(m.GetDisplayName()) > maxDisplayName || !isPlainText(m.GetDisplayName()) {
+	if len(m.GetDisplayName()) > maxDisplayName || !IsPlainText(m.GetDisplayName()) {
 		return validation.Errorf("display_name", "at most %d bytes without control characters", maxDisplayName)
 	}
 	if len(m.GetDescription()) > maxDescription || !utf8.ValidString(m.GetDescription()) {
@@ -182,7 +182,7 @@ func (r *Registry) checkNames(v *state.View, old, m *state.KeyManager) error {
 		return &TakenError{"name", describeRival(m, rival) + " has this name; choose another"}
 	}
 
-	return CheckNameList("grant_types", m.GetGrantTypes(), maxURL)
+	return CheckNameList("grant_types", m.GetGrantTypes(), MaxURL)
 }
 
 func (r *Registry) typeHint(kind string) string {
@@ -198,7 +198,8 @@ func (r *Registry) typeHint(kind string) string {
 	return fmt.Sprintf("one of %s", strings.Join(known, ", "))
 }
 
-func isPlainText(s string) bool {
+// IsPlainText reports whether s is UTF-8 without the control characters of ASCII.
+func IsPlainText(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
@@ -212,15 +213,15 @@ func CheckNameList(field string, names []string, longest int) error {
 		return validation.Errorf(field, "at most %d", MaxList)
 	}
 	for i, name := range names {
-		if name == "" || len(name) > longest || !isPlainText(name) || slices.Contains(names[:i], name) {
+		if name == "" || len(name) > longest || !IsPlainText(name) || slices.Contains(names[:i], name) {
 			return validation.Errorf(field, "each value must be unique and have 1 to %d bytes without control characters", longest)
 		}
 	}
 	return nil
 }
 
-// checkIssuers validates the key manager's issuers and checks that no other key manager uses them.
-func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
+// CheckIssuers validates the key manager's issuers and checks that no other key manager uses them.
+func (r *Registry) CheckIssuers(v *state.View, _, m *state.KeyManager) error {
 	if rival := v.RivalForIssuer(m, ""); rival != nil && m.GetJwtsWithoutIss() {
 		name := describeRival(m, rival)
 		return &TakenError{"jwts_without_iss", name + " takes those JWTs, and only one can; let this server add an iss"}
@@ -249,8 +250,8 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		}
 		_, isTenant := r.cfg.TenantOf(v, issuer) // whose revocations no key manager would see
 		switch {
-		case issuer == "" || len(issuer) > maxIssuer || strings.ContainsFunc(issuer, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
-			return validation.Errorf(field, "1 to %d bytes of printable ASCII without spaces", maxIssuer)
+		case issuer == "" || len(issuer) > MaxIssuer || strings.ContainsFunc(issuer, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
+			return validation.Errorf(field, "1 to %d bytes of printable ASCII without spaces", MaxIssuer)
 		case oauth.IsIssuerTemplate(issuer):
 			return validation.Errorf(field, oauth.TemplateAdvice)
 		case strings.HasPrefix(issuer, outside.Reserved):
@@ -287,9 +288,9 @@ func describeRival(m, rival *state.KeyManager) string {
 	return "the global key manager " + rival.GetName()
 }
 
-// checkEndpoints validates the syntax of all endpoint URLs, and applies the outbound policy to the URLs that
+// CheckEndpoints validates the syntax of all endpoint URLs, and applies the outbound policy to the URLs that
 // this node calls.
-func (r *Registry) checkEndpoints(_ *state.View, _, m *state.KeyManager) error {
+func (r *Registry) CheckEndpoints(_ *state.View, _, m *state.KeyManager) error {
 	e := m.GetEndpoints()
 	for _, at := range [...]struct {
 		field, url string
@@ -301,21 +302,22 @@ func (r *Registry) checkEndpoints(_ *state.View, _, m *state.KeyManager) error {
 		{"endpoints.jwks", e.GetJwks(), true}, {"endpoints.authorize", e.GetAuthorize(), false},
 		{"endpoints.display_token", e.GetDisplayToken(), false}, {"endpoints.display_revoke", e.GetDisplayRevoke(), false},
 	} {
-		if err := r.checkURL(at.field, at.url, at.called); err != nil {
+		if err := r.CheckURL(at.field, at.url, at.called); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Registry) checkURL(field, text string, called bool) error {
+// CheckURL validates the URL in a field. called means that this node would call it, so that the outbound policy applies.
+func (r *Registry) CheckURL(field, text string, called bool) error {
 	if text == "" {
 		return nil
 	}
 
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" ||
-		len(text) > maxURL || !isPlainText(text) || strings.Contains(text, " ") {
+		len(text) > MaxURL || !IsPlainText(text) || strings.Contains(text, " ") {
 		return validation.Errorf(field, "an absolute URL is needed, such as https://idp.example/token")
 	}
 
@@ -327,8 +329,8 @@ func (r *Registry) checkURL(field, text string, called bool) error {
 	return nil
 }
 
-// checkKeys requires a valid key source if the key manager's JWTs are verified locally.
-func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
+// CheckKeys requires a valid key source if the key manager's JWTs are verified locally.
+func (r *Registry) CheckKeys(_ *state.View, _, m *state.KeyManager) error {
 	if err := verify.CheckDefaultAlg(m.GetSigningAlg()); err != nil {
 		return validation.Errorf("signing_alg", "%v", err)
 	}
@@ -340,7 +342,7 @@ func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
 		if m.GetCertificates() == "" {
 			return validation.Errorf("certificates.value", "the URL of its key set is needed")
 		}
-		return r.checkURL("certificates.value", m.GetCertificates(), true)
+		return r.CheckURL("certificates.value", m.GetCertificates(), true)
 	case "":
 		if m.GetEndpoints().GetJwks() != "" {
 			return nil
@@ -374,17 +376,18 @@ func checkPEM(text string) error {
 	return nil
 }
 
-func claimName(name string) bool {
+// IsClaimName reports whether a key manager's settings may name this claim.
+func IsClaimName(name string) bool {
 	forbidden := func(c rune) bool { return c <= ' ' || c >= 0x7f || strings.ContainsRune(`"\`, c) }
 	return name != "" && len(name) <= maxClaim && !strings.ContainsFunc(name, forbidden)
 }
 
 func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {
-	if err := r.checkReading(m); err != nil {
+	if err := r.CheckReading(m); err != nil {
 		return err
 	}
-	if len(m.GetAlias()) > maxIssuer || !isPlainText(m.GetAlias()) {
-		return validation.Errorf("alias", "the aud of its tokens that are exchanged, of at most %d bytes", maxIssuer)
+	if len(m.GetAlias()) > MaxIssuer || !IsPlainText(m.GetAlias()) {
+		return validation.Errorf("alias", "the aud of its tokens that are exchanged, of at most %d bytes", MaxIssuer)
 	}
 	if !slices.Contains([]string{TokensDirect, TokensExchanged, TokensBoth}, m.GetTokenType()) {
 		return validation.Errorf("token_type", "%s, %s or %s", TokensDirect, TokensExchanged, TokensBoth)
@@ -396,7 +399,7 @@ func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {
 	}
 	for n, c := range all {
 		switch {
-		case !claimName(c.GetRemote()) || !claimName(c.GetLocal()):
+		case !IsClaimName(c.GetRemote()) || !IsClaimName(c.GetLocal()):
 			return validation.Errorf(field, "each names a remote and a local claim, of at most %d bytes", maxClaim)
 		case oauth.ReservedClaim(strings.ToLower(c.GetLocal())):
 			return validation.Errorf(field, "%.64q is a reserved claim, so no mapping may set it", c.GetLocal())
