@@ -16,7 +16,6 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
 )
 
@@ -232,93 +231,6 @@ func (r *Registry) AssignApplication(ctx context.Context, v *state.View, tenant,
 	c.Approval = inheritApproval(old, c)
 	_, err = r.put(ctx, c, expect, "")
 	return err
-}
-
-// RotateSecret generates and returns a new client secret. keep is how long the previous secret stays valid;
-// older secrets are dropped. A nonzero expect must match the client record's version.
-func (r *Registry) RotateSecret(
-	ctx context.Context, v *state.View, tenant, id string, keep time.Duration, expect uint64,
-) (*Registered, error) {
-	return r.UpdateSecrets(ctx, v, tenant, id, SecretChange{Generate: true, Keep: &keep}, expect)
-}
-
-// AddSecret adds a client secret with the given expiry time (zero means never). If the client already has two
-// secrets, the older is dropped. keep is as in SecretChange. A nonzero expect must match the client record's version.
-func (r *Registry) AddSecret(
-	ctx context.Context, v *state.View, tenant, id string, until time.Time, keep *time.Duration, expect uint64,
-) (*Registered, error) {
-	change := SecretChange{Generate: true, Keep: keep}
-	if !until.IsZero() {
-		change.ExpiresAt = new(max(until.Unix(), r.nowUnix(v)+1)) // rounding must not put it in the past
-	}
-	return r.UpdateSecrets(ctx, v, tenant, id, change, expect)
-}
-
-// UpdateSecrets changes a client's secrets and nothing else. The result has the secret if this call generated it.
-// A nonzero expect must match the client record's version.
-func (r *Registry) UpdateSecrets(
-	ctx context.Context, v *state.View, tenant, id string, change SecretChange, expect uint64,
-) (*Registered, error) {
-	old, err := clientForUpdate(v, tenant, id, &expect)
-	if err != nil {
-		return nil, err
-	}
-	return r.putWithSecrets(ctx, v, proto.CloneOf(old), change, expect)
-}
-
-// DropSecret ends a client secret by ID: at once, or the previous one after keep at the latest. It refuses to delete the
-// last secret; disable or delete the client instead. A nonzero expect must match the client record's version.
-func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, secret string, keep time.Duration, expect uint64) error {
-	old, err := clientForUpdate(v, tenant, id, &expect)
-	if err != nil {
-		return err
-	}
-	c := proto.CloneOf(old)
-	c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return s.GetId() == secret })
-	switch {
-	case len(c.GetSecrets()) == len(old.GetSecrets()):
-		return explainMissingSecret(ctx, v, old, secret)
-	case len(c.GetSecrets()) == 0:
-		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
-	case keep > 0 && old.CurrentSecret().GetId() == secret:
-		return validation.Errorf("keep", "this is the newest secret; name the previous one, or leave keep out to end it now")
-	case keep > 0:
-		_, err = r.UpdateSecrets(ctx, v, tenant, id, SecretChange{Keep: &keep}, expect)
-		return err
-	}
-	c.RegistrationToken = nil // as for SecretChange.Keep
-	_, err = r.put(ctx, c, expect, "")
-	return err
-}
-
-// explainMissingSecret returns command.NotFound, unless the request may be the repetition of one that has ended the secret.
-func explainMissingSecret(ctx context.Context, v *state.View, c *state.Client, id string) error {
-	retired, err := v.RetiredSecrets(c.GetTenant(), c.GetId())
-	if err != nil {
-		return err
-	}
-	if command.HasKey(ctx) && slices.ContainsFunc(retired, func(s *state.SecretHash) bool { return s.GetId() == id }) {
-		return nil
-	}
-	return fmt.Errorf("secret %q: %w", id, command.NotFound)
-}
-
-// ErrNotRotated means that a client has no old secret to end as leaked.
-var ErrNotRotated = errors.New("there is no old secret that still works or can have tokens; if the current one has leaked, rotate it first")
-
-// EndLeakedSecrets ends a client's previous secret, and revokes the tokens of all secrets but the current one. A nonzero
-// expect must match the client record's version.
-func (r *Registry) EndLeakedSecrets(ctx context.Context, tenant, id string, expect uint64) (command.Result, error) {
-	result, err := r.cfg.Propose(ctx, &command.EndLeakedSecrets{Tenant: tenant, ClientId: id, Expect: expect})
-	switch {
-	case err != nil:
-		return result, fmt.Errorf("end the old secret of client %q: %w", id, err)
-	case result.Reject == command.NotReady:
-		return result, ErrNotRotated
-	case result.Reject == command.Conflict:
-		return result, fieldErrorf("client_secret", "the client belongs to another tenant, and only that one can end its secrets; you can revoke its tokens")
-	}
-	return result, result.Err()
 }
 
 // VerifySecret reports whether secret is an unexpired secret of the client.

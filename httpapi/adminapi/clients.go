@@ -217,74 +217,6 @@ func (r *request) decodePatched(old any, patch map[string]json.RawMessage, into 
 	return httpapi.DecodeJSON(r.RequestCtx, into)
 }
 
-// previewClient validates a new client and reports its problems without registering it.
-func (a *api) previewClient(r *request) error {
-	reg, err := r.decodeClient()
-	if err != nil {
-		return err
-	}
-	reg.Author.MayChooseURL = true
-	return a.writeClientPreview(r, nil, reg)
-}
-
-// previewChange validates a merge patch for an existing client without applying it.
-func (a *api) previewChange(r *request) error {
-	if err := r.dropReadOnlyOfClient(); err != nil {
-		return err
-	}
-	patch := map[string]json.RawMessage{}
-	if err := httpapi.DecodeJSON(r.RequestCtx, &patch); err != nil {
-		return err
-	}
-	c, err := r.pathClient()
-	if err != nil {
-		return err
-	}
-	reg := new(clients.Registration)
-	if err := r.patchedClient(&c.Registration, patch, reg); err != nil {
-		return err
-	}
-	old := r.view.Client(r.tenant, c.ClientID)
-	return a.writeClientPreview(r, old, reg)
-}
-
-func (a *api) writeClientPreview(r *request, old *state.Client, reg *clients.Registration) error {
-	found, err := a.Clients.PreviewRegistration(r.view, r.tenant, old, reg, reg.SecretChange.Chosen)
-	if err != nil {
-		return err
-	}
-	return r.writeJSON(fasthttp.StatusOK, found)
-}
-
-// mergePatch applies a JSON merge patch (RFC 7396) to target.
-func mergePatch(target []byte, patch map[string]json.RawMessage) ([]byte, error) {
-	members := map[string]json.RawMessage{}
-	if len(target) > 0 && target[0] == '{' { // anything else is replaced whole (RFC 7396 §2)
-		if err := json.Unmarshal(target, &members); err != nil {
-			return nil, err
-		}
-	}
-	for name, value := range patch {
-		inner := map[string]json.RawMessage{}
-		switch {
-		case string(value) == "null":
-			delete(members, name)
-		case json.Unmarshal(value, &inner) == nil:
-			merged, err := mergePatch(members[name], inner)
-			if err != nil {
-				return nil, err
-			}
-			members[name] = merged
-		default:
-			members[name] = value
-		}
-	}
-	return json.Marshal(members)
-}
-
-// maxAttempts limits how often a change is tried when it conflicts with concurrent updates.
-const maxAttempts = 3
-
 // changeClient applies change to the current registration and sends the result. After a concurrent update it
 // retries, unless If-Match names a version.
 func (a *api) changeClient(r *request, change func(c *clients.Registered, expect uint64) (*clients.Registered, error)) error {
@@ -308,29 +240,6 @@ func (a *api) changeClient(r *request, change func(c *clients.Registered, expect
 			return err
 		}
 	}
-}
-
-var errChanged = access.ErrChanged
-
-func entityTag(generation uint64) string { return access.EntityTag(generation) }
-
-// ifMatch checks the If-Match header against generation, the record's current version. The result holds the
-// version that the record must still have when the update is applied.
-func (r *request) ifMatch(generation uint64) (access.Precondition, error) {
-	return access.IfMatch(r.RequestCtx, generation, command.HasKey(r.ctx))
-}
-
-// prepareRetry reloads the state so that a change can be retried after a concurrent update. It returns
-// errChanged if If-Match required a specific version. If no attempts remain, it returns its argument
-// `conflict`, the error of the failed attempt.
-func (a *api) prepareRetry(r *request, cond access.Precondition, attempt int, conflict error) error {
-	switch {
-	case cond.Named:
-		return errChanged
-	case attempt == access.MaxAttempts:
-		return conflict
-	}
-	return a.refreshView(r)
 }
 
 func (a *api) deleteClient(r *request) error {

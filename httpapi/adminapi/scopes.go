@@ -39,18 +39,6 @@ type scopeBody struct {
 
 var scopeFields = storetag.MustMap[scopeBody, state.Scope](clients.ConvertClaimRules)
 
-type roleBody struct {
-	Description  string `json:"description,omitempty"`
-	KeycloakName string `json:"keycloak_name,omitempty"`
-
-	givesReading bool // set during validation
-}
-
-type groupBody struct {
-	Description string   `json:"description,omitempty"`
-	Roles       []string `json:"roles,omitempty"`
-}
-
 // registryEndpoints returns the endpoints that manage a tenant's scopes, roles and groups.
 func (a *api) registryEndpoints() []endpoint {
 	scopes := scopeCollection().buildEndpoints(a)
@@ -81,81 +69,6 @@ func scopeCollection() *collection[scopeBody] {
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScope{Tenant: r.tenant, Name: name, Expect: expect}, nil
-		},
-	}
-}
-
-func roleCollection() *collection[roleBody] {
-	line := func(s *state.Role) row[roleBody] {
-		body := roleBody{Description: s.GetDescription(), KeycloakName: s.GetKeycloakName()}
-		return row[roleBody]{s.GetName(), body, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
-	}
-
-	return &collection[roleBody]{
-		path: "/admin/v1/roles", list: "roles", noun: "role", heldKind: state.RefRole, apiScope: true, deleteQuery: []string{"force"},
-		rows: func(v *state.View, tenant string) access.Reader[row[roleBody]] {
-			return rowsOf(v.AllRoles(tenant), line, (*state.Role).GetName)
-		},
-		row: func(v *state.View, tenant, name string) (row[roleBody], bool) {
-			s := v.Role(tenant, name)
-			return line(s), s != nil
-		},
-		check: func(r *request, name string, in *roleBody) error {
-			in.givesReading = name == oauth.RoleReader && r.view.Role(r.tenant, name).GetGivesReading()
-			if checkTexts(in.KeycloakName, "", "") != nil {
-				return invalidField("keycloak_name", "1 to 255 bytes without control characters")
-			}
-			return checkTexts(name, "", in.Description)
-		},
-		put: func(tenant string, in *row[roleBody], expect uint64) command.Command {
-			role := &state.Role{
-				Tenant: tenant, Name: in.Name, Description: in.Body.Description, KeycloakName: in.Body.KeycloakName,
-				GivesReading: in.Body.givesReading,
-			}
-			return &command.PutRole{Expect: expect, Role: role}
-		},
-		remove: func(r *request, name string, expect uint64) (command.Command, error) {
-			isTenantsOwn := name == oauth.RoleReader && !r.view.Role(r.tenant, name).GetGivesReading()
-			if oauth.IsBuiltInRole(name) && !isTenantsOwn {
-				return nil, conflictError("built_in", "", "the role %s is built in and cannot be deleted; take it away from users and groups instead", name)
-			}
-			force, err := r.boolParam("force")
-			return &command.DeleteRole{Tenant: r.tenant, Name: name, Expect: expect, Force: force}, err
-		},
-	}
-}
-
-func (a *api) groupCollection() *collection[groupBody] {
-	line := func(s *state.Group) row[groupBody] {
-		return row[groupBody]{s.GetName(), groupBody{s.GetDescription(), s.GetRoles()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
-	}
-
-	return &collection[groupBody]{
-		path: "/admin/v1/groups", list: "groups", noun: "group", heldKind: state.RefGroup,
-		deleteQuery: []string{confirmLockout}, updateQuery: []string{confirmLockout},
-		rows: func(v *state.View, tenant string) access.Reader[row[groupBody]] {
-			return rowsOf(v.Groups(tenant), line, (*state.Group).GetName)
-		},
-		row: func(v *state.View, tenant, name string) (row[groupBody], bool) {
-			s := v.Group(tenant, name)
-			return line(s), s != nil
-		},
-		check: func(r *request, name string, in *groupBody) error {
-			if err := checkTexts(name, "", in.Description); err != nil {
-				return err
-			}
-			if err := checkList("roles", in.Roles); err != nil {
-				return err
-			}
-			r.warnOfSCIMGroup(name, in.Roles)
-			return a.checkGroupLockout(r, name, in.Roles)
-		},
-		put: func(tenant string, in *row[groupBody], expect uint64) command.Command {
-			group := &state.Group{Tenant: tenant, Name: in.Name, Description: in.Body.Description, Roles: in.Body.Roles}
-			return &command.PutGroup{Expect: expect, Group: group}
-		},
-		remove: func(r *request, name string, expect uint64) (command.Command, error) {
-			return &command.DeleteGroup{Tenant: r.tenant, Name: name, Expect: expect}, a.checkGroupLockout(r, name, nil)
 		},
 	}
 }
