@@ -2,7 +2,9 @@ package apply
 
 import (
 	"context"
+	"fmt"
 	"maps"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -21,13 +23,23 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 				return err
 			}
 			if !isAdmin { // hers gets its copies later, when it is confirmed
+				for _, t := range f.listKeptAt(api) {
+					api.addNote("a Keep document cannot hold back the copy %s, which comes with the confirmation; delete it then", t)
+				}
 				continue
 			}
+		}
+		unwanted, err := p.planUnwantedCopies(ctx, f, api)
+		if err != nil {
+			return err
 		}
 
 		var steps []*Step
 		for _, s := range p.Steps {
 			steps = append(steps, s)
+			if s == api {
+				steps = append(steps, unwanted...)
+			}
 			if copied := s.copyTo(api); copied != nil && p.described[copied.identify()] == nil && !f.kept[copied.identify()] {
 				steps = append(steps, copied)
 			}
@@ -35,6 +47,62 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 		p.Steps = steps
 	}
 	return nil
+}
+
+// listKeptAt returns the subscriptions of an API that Keep documents name.
+func (f *Folder) listKeptAt(api *Step) (kept []target) {
+	for id := range f.kept {
+		name, isSubscription := strings.CutPrefix(id.record, kindSubscription+"/")
+		if isSubscription && id.tenant == api.tenant && textOf(splitSubscriptionName(name), "api") == api.name {
+			kept = append(kept, target{findKind(kindSubscription), id.tenant, name})
+		}
+	}
+	slices.SortFunc(kept, func(a, b target) int { return strings.Compare(a.name, b.name) })
+	return kept
+}
+
+// planUnwantedCopies returns the steps that delete what the server will copy to the new version api, although a Keep document names it.
+func (p *Plan) planUnwantedCopies(ctx context.Context, f *Folder, api *Step) (steps []*Step, err error) {
+	if p.newTenants[api.tenant] {
+		return nil, nil
+	}
+
+	earlier := textOf(api.doc.spec, "succeeds")
+	for _, t := range f.listKeptAt(api) {
+		own, err := p.cluster.read(ctx, t)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", t, err)
+		}
+		if own != nil || p.described[t.identify()] != nil { // it is no copy
+			continue
+		}
+
+		s := newStep(Delete, t)
+		t.name = nameSubscription(mergePatch(splitSubscriptionName(t.name), object{"api": earlier}))
+		if s.live, err = p.cluster.read(ctx, t); err != nil {
+			return nil, fmt.Errorf("read %s: %w", t, err)
+		}
+		if s.live != nil {
+			s.isCopy = true
+			s.addNote("a new version gets it as a copy from %s, and a Keep document leaves it out", formatValue(earlier))
+			steps = append(steps, s)
+		}
+	}
+	return steps, nil
+}
+
+// deleteCopy deletes the subscription that an earlier step has copied, if it has.
+func (p *Plan) deleteCopy(ctx context.Context, s *Step) error {
+	copied, err := p.cluster.read(ctx, s.target)
+	if err != nil {
+		return err
+	}
+	if copied == nil {
+		return nil
+	}
+
+	_, err = p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: copied.path, IfMatch: copied.etag})
+	return err
 }
 
 // copyTo returns the step that repeats s at the new version api, or nil if s writes no subscription of its predecessor.

@@ -69,7 +69,7 @@ type Step struct {
 	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
 	declinesOwner bool // it creates an application, which would otherwise belong to the administrator's access token
 	discardsDraft bool // it changes an API in a way that discards its developer's draft
-	isCopy        bool // it gives a new version a subscription that the files describe only for its predecessor
+	isCopy        bool // its subscription is one that a new version takes over from its predecessor
 
 	result *stored // the object once the step has written it
 

@@ -38,6 +38,9 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 
 	switch s.Action {
 	case Delete:
+		if s.isCopy {
+			return p.deleteCopy(ctx, s)
+		}
 		return p.deleteObject(ctx, s)
 	case Release:
 		return p.deleteRecord(ctx, s)

@@ -135,6 +135,28 @@ func TestANewVersionGetsTheSameCopiesInOneRunAsInTwo(t *testing.T) {
 	assert.Equal(t, map[string]string{"Thief": "blocked", "Till": "active"}, rebuilt.listStates("a2"))
 }
 
+func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	first := joinDocuments("{kind: Owner, name: shop}", "{kind: API, name: v1}",
+		"{kind: Application, name: Desk}", "{kind: Subscription, spec: {api: v1, application: Desk}}",
+		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: v1, application: Till}}")
+	root.apply(0, first)
+	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}",
+		"{kind: Keep, name: Subscription/v2/application/Desk}", "{kind: Keep, name: Subscription/v2/application/Unknown}")
+
+	root.apply(0, files, "--yes").says("a Keep document leaves it out")
+
+	assert.Equal(t, map[string]string{"Till": "active"}, root.listStates("v2"))
+	assert.Equal(t, map[string]string{"Desk": "active", "Till": "active"}, root.listStates("v1"))
+
+	t.Log("one that somebody adds later stays")
+	root.line(0, "subscription create v2 --application Desk")
+	root.apply(0, files, "--prune").says("the cluster matches the files")
+	assert.Len(t, root.listStates("v2"), 2)
+}
+
 // listStates returns the states of an API's subscriptions, by application.
 func (e *applyEnv) listStates(api string) map[string]string {
 	var page struct {
