@@ -129,6 +129,8 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 func checkLyingDocuments(t *testing.T, w *documentWorld) {
 	good := w.publish("/good", `{}`)
 	const noDocument = "redirects are not followed"
+	// Port 0 is no valid client ID, and would not get as far as the guard. If that fails, this reaches only our own site.
+	forbidden := strings.Replace(good, "127.0.0.1", "0.0.0.0", 1)
 	api := w.publish("/api", `{}`)
 	w.create("apis", map[string]any{
 		"name": "same", "subscription": "open", "context": "/same", "key_managers": []string{"resident"}, "audience": []string{api},
@@ -158,7 +160,7 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 				_, err = out.Write([]byte(strings.Repeat(" ", 1024)))
 			}
 		}): noDocument,
-		w.site.URL + "/missing": noDocument, "https://0.0.0.0:0/c": noDocument, api: "of an API",
+		w.site.URL + "/missing": noDocument, forbidden: noDocument, api: "of an API",
 		w.site.URL + "/": "needs a path", w.site.URL + "/a/../good": "segments", good + "#x": "fragment",
 	} {
 		w.expectRefusal(w.ask(id), 400, text)
