@@ -1,7 +1,7 @@
 // Package wording lets one error text speak in the terms of the API, the command line and the portal.
 //
-// A text for administrators and developers names no HTTP method, query parameter, command or flag; test/arch checks
-// that. If an option of the call would help, a clause after a semicolon names it, as in
+// A text for administrators and developers names no HTTP method, query parameter, command or flag.
+// If an option of the call would help, a clause after a semicolon names it, as in
 //
 //	the role is still used; to delete it anyway, use the option force
 //
