@@ -3,7 +3,6 @@ package check
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -317,141 +315,12 @@ func (l *life) likelyScopes() []string {
 // userScopes are the scopes of OpenID Connect, which a client cannot get for itself.
 var userScopes = []string{"openid", "profile", "email", "address", "phone", "offline_access", "offline", "groups"}
 
-func newCheckName() string { return "keyraft-check-" + strings.ToLower(rand.Text()[:8]) }
-
-// create registers a client as it would for a developer.
-func (l *life) create(ctx context.Context) {
-	const step = keymanagers.StepRegistration
-	settings, err := l.r.ResolveSettings(l.v, l.draft, l.in.Settings)
-	if err != nil {
-		l.skip("give the check this field in additional_properties", err.Error(), step)
-		return
-	}
-	want := keymanagers.Client{
-		Name: newCheckName(), Title: checkTitle,
-		GrantTypes: []string{keymanagers.MachineGrant}, Scopes: l.in.Scopes, Settings: settings,
-	}
-	if likely := l.likelyScopes(); len(want.Scopes) == 0 && len(likely) > 0 {
-		want.Scopes = likely[:1]
-	}
-
-	errScopes := l.createScopes(ctx)
-
-	var remarks []string
-	var last error
-	try := func() bool {
-		if mayHaveCreated(ctx, last) { // another attempt could leave a second client
-			return false
-		}
-		ask := want
-		var answer keymanagers.Client
-		answer, last = l.connector.Create(ctx, ask)
-		if errors.Is(last, keymanagers.ErrRefused) && len(l.in.Scopes) == 0 && len(ask.Scopes) > 0 {
-			ask.Scopes = nil
-			if answer, last = l.connector.Create(ctx, ask); last == nil {
-				remarks = append(remarks, fmt.Sprintf("it refused a client with the scope %s", want.Scopes[0]))
-			}
-		}
-		if errors.Is(last, keymanagers.ErrRefused) && !l.offersMachines() {
-			ask.GrantTypes = []string{codeGrant}
-			ask.RedirectURIs = []string{keymanagers.UnusedRedirectURI}
-			answer, last = l.connector.Create(ctx, ask)
-		}
-		if last != nil {
-			return false
-		}
-
-		l.client = ask.WithAnswer(answer)
-		l.isOurs = true
-		l.asked = ask.Scopes
-		l.client.ID = answer.ID
-		l.client.Secret = answer.Secret
-		remarks = append(remarks, describeAnswer(ask, l.client, answer)...)
-		if err := l.prepare(ctx, l.client); err != nil {
-			remarks = append(remarks, fmt.Sprintf("it could not give it the audience: %v", err))
-		}
-		return true
-	}
-
-	detail := func() string {
-		return strings.Join(append([]string{fmt.Sprintf("it created the client %q", toPrintable(l.client.ID))}, remarks...), "; ")
-	}
-	if try() {
-		l.add(step, WorksYes, "", "%s", detail())
-		return
-	}
-
-	err = last
-	if field, ok := errors.AsType[*validation.FieldError](err); ok && field.Field == "scopes" {
-		const fix = "name a scope that the server has, or one of an API that is confirmed for this key manager"
-		l.fail(step, fix, "a key cannot have these scopes: %v", cmp.Or(errScopes, err))
-		return
-	}
-
-	if patch := l.tryRemedies(step, try); patch != nil {
-		l.propose(step, patch, "developers would get no keys: %v. With other settings %s", err, detail())
-		return
-	}
-
-	f := l.fail(step, "", "developers would get no keys: %v%s", err, l.removeRemains(ctx, want))
-	f.change = patch{"registration": false}
-	switch {
-	case keymanagers.HasDetail(err, keymanagers.MachineGrant):
-		f.Fix = "let new clients have " + keymanagers.MachineGrant + " there, or remove it from grant_types"
-		f.change = nil
-	case keymanagers.IsOutage(ctx, err):
-		f.Fix = "try again when the server answers, or turn registration off"
-		f.change = nil
-	case l.draft.GetType() == keymanagers.GenericType &&
-		(errors.Is(err, keymanagers.ErrCredentials) || keymanagers.HasDetail(err, "access_denied")):
-		f.Fix = "get a token for registrations from the server, and set it as the connection's initial_access_token; or turn registration off"
-	default:
-		f.Fix = "check endpoints.register, and give the connection the right to create clients, or turn registration off"
-	}
-}
-
 // offers reports whether developers may choose a grant type.
 func (l *life) offers(grant string) bool {
 	return len(l.draft.GetGrantTypes()) == 0 || slices.Contains(l.draft.GetGrantTypes(), grant)
 }
 
 func (l *life) offersMachines() bool { return l.offers(keymanagers.MachineGrant) }
-
-func mayHaveCreated(ctx context.Context, err error) bool {
-	return keymanagers.IsOutage(ctx, err) || errors.Is(err, keymanagers.ErrBadResponse)
-}
-
-// removeRemains deletes the client that a failed creation may have left. If it cannot, it returns a sentence that
-// names the client. Even a refusal may come after the server has stored it.
-func (l *life) removeRemains(ctx context.Context, want keymanagers.Client) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
-	defer cancel()
-
-	var err error
-	if want.ID, err = keymanagers.FindClientID(ctx, l.connector, want.Name); want.ID != "" {
-		err = keymanagers.DeleteClient(ctx, l.connector, &want)
-	}
-	if err == nil && keymanagers.Implements[keymanagers.Lister](l.connector) {
-		return ""
-	}
-	return fmt.Sprintf(". If the server has stored clients all the same, they are named %q; delete them", want.Name)
-}
-
-// describeAnswer lists what a server has done differently than it was asked.
-func describeAnswer(asked, got, answer keymanagers.Client) (remarks []string) {
-	compare := func(what string, asked, got []string) {
-		if !slices.Equal(slices.Sorted(slices.Values(asked)), slices.Sorted(slices.Values(got))) {
-			remarks = append(remarks, fmt.Sprintf("its %s are [%s] instead of %v", what, toPrintable(strings.Join(got, " ")), asked))
-		}
-	}
-	compare("grant types", asked.GrantTypes, got.GrantTypes)
-	compare("redirect URIs", asked.RedirectURIs, got.RedirectURIs)
-	compare("scopes", asked.Scopes, got.Scopes)
-	if !answer.ExpiresAt.IsZero() {
-		remarks = append(remarks, "its secret expires on "+answer.ExpiresAt.UTC().Format(time.DateOnly))
-	}
-	return remarks
-}
 
 // settle repeats try until it reports success, for as long as the vendor's changes may take.
 func (l *life) settle(ctx context.Context, try func() bool) {
@@ -462,102 +331,5 @@ func (l *life) settle(ctx context.Context, try func() bool) {
 			return
 		case <-time.After(pause):
 		}
-	}
-}
-
-// askTooMuch asks for scopes that the client was not registered with.
-func (l *life) askTooMuch(ctx context.Context) {
-	const step = stepExtraScope
-	issuer, ok := l.connector.(keymanagers.TokenIssuer)
-	if !ok || l.token.AccessToken == "" || l.client.ID == "" {
-		l.skip(bringClient, "no developer's client has a token", step)
-		return
-	}
-
-	var extras []string
-	if l.isOurs { // the scopes of another client are not known
-		// The server may have added some. A connector leaves those that every client has out of its other answers.
-		present, _ := l.connector.Read(ctx, l.client) // if it cannot, the others must do
-		extras = slices.DeleteFunc(keymanagers.Union(l.likelyScopes(), l.client.Scopes, present.Scopes), func(scope string) bool {
-			return slices.Contains(l.asked, scope) || slices.Contains(userScopes, scope)
-		})
-	}
-	extras = append(extras, "keyraft_check_unknown")
-
-	for _, extra := range extras {
-		token, err := issuer.Token(ctx, l.client, append(slices.Clone(l.asked), extra))
-		if keymanagers.IsOutage(ctx, err) {
-			l.skip("try again when the server answers", err.Error(), step)
-			return
-		}
-		if err != nil {
-			continue
-		}
-
-		granted, isKnown := l.scopesOf(ctx, token)
-		l.discard(ctx, token)
-		switch {
-		case !isKnown:
-			l.skip("look at the server's rules for scopes", "it gave a token for "+extra+" too, and does not say which scopes that has", step)
-			return
-		case slices.Contains(granted, extra):
-			l.add(step, WorksNo, "limit the scopes of clients at the server, because the scopes of a key do not bind there",
-				"the client got the scope %s, which nobody had asked to give it", extra)
-			return
-		}
-	}
-
-	if len(extras) == 1 {
-		fix := "create a second scope here and there"
-		if !l.isOurs {
-			fix = ""
-		}
-		l.skip(fix, "it withholds a made-up scope, but no real one was tried", step)
-		return
-	}
-	l.add(step, WorksYes, "", "the client got none of %s", strings.Join(extras, ", "))
-}
-
-// discard revokes a token that the check no longer needs, if the server can.
-func (l *life) discard(ctx context.Context, token keymanagers.Token) {
-	if revoker, ok := l.connector.(keymanagers.TokenRevoker); ok && l.client.ID != "" && token.AccessToken != l.token.AccessToken {
-		_ = revoker.RevokeToken(ctx, l.client, token.AccessToken.Reveal()) // the step revocation reports on this
-	}
-}
-
-// revoke revokes the client's token, and asks the server about it before and after.
-func (l *life) revoke(ctx context.Context) {
-	const step, fix = stepRevocation, "revoke its tokens in Keyraft, which gateways obey"
-	const noWay = "no way to revoke a token at this server is known"
-	revoker, ok := l.connector.(keymanagers.TokenRevoker)
-	token := l.token.AccessToken.Reveal()
-	hasToken := token != "" && l.client.ID != "" // some servers give Keyraft's own client the token that its connector uses
-	switch {
-	case l.connector != nil && !ok, !hasToken && l.draft.GetEndpoints().GetRevoke() == "":
-		l.add(step, WorksNo, fix, noWay)
-		return
-	case !hasToken:
-		l.skip(bringClient, "no developer's client has a token", step)
-		return
-	}
-
-	before, _ := l.introspect(ctx, token)
-	refusal := revoker.RevokeToken(ctx, l.client, token)
-	_, lacksEndpoint := errors.AsType[*validation.FieldError](refusal)
-	switch after, err := l.introspect(ctx, token); {
-	case keymanagers.IsOutage(ctx, refusal):
-		l.skip("try again when the server answers", refusal.Error(), step)
-	case lacksEndpoint:
-		l.add(step, WorksNo, fix, noWay)
-	case refusal != nil:
-		l.add(step, WorksNo, fix, "%v", refusal)
-	case !before.Active || keymanagers.IsOutage(ctx, err):
-		l.skip(fix, "the server took the request, but without introspection its effect cannot be seen", step)
-	case after.Active:
-		l.add(step, WorksNo, fix, "the server took the request, but still calls the token active")
-	case isJWT(token) && !l.draft.GetIntrospect():
-		l.add(step, WorksYes, fix, "the server no longer calls the token active, but gateways do not ask it about a JWT")
-	default:
-		l.add(step, WorksYes, "", "the server no longer calls the token active")
 	}
 }
