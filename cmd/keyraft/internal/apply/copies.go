@@ -2,10 +2,7 @@ package apply
 
 import (
 	"context"
-	"fmt"
 	"maps"
-	"net/http"
-	"path"
 	"slices"
 	"strings"
 )
@@ -15,6 +12,9 @@ import (
 func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 	for _, api := range slices.Clone(p.Steps) {
 		if !api.becomesNewVersion() {
+			if err := p.noteStayingCopies(ctx, f, api); err != nil {
+				return err
+			}
 			continue
 		}
 		if !p.newTenants[api.tenant] {
@@ -23,9 +23,7 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 				return err
 			}
 			if !isAdmin { // hers gets its copies later, when it is confirmed
-				for _, t := range f.listKeptAt(api) {
-					api.addNote("a Keep document cannot hold back the copy %s, which comes with the confirmation; delete it then", t)
-				}
+				noteLateCopies(f, api)
 				continue
 			}
 		}
@@ -47,62 +45,6 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 		p.Steps = steps
 	}
 	return nil
-}
-
-// listKeptAt returns the subscriptions of an API that Keep documents name.
-func (f *Folder) listKeptAt(api *Step) (kept []target) {
-	for id := range f.kept {
-		name, isSubscription := strings.CutPrefix(id.record, kindSubscription+"/")
-		if isSubscription && id.tenant == api.tenant && textOf(splitSubscriptionName(name), "api") == api.name {
-			kept = append(kept, target{findKind(kindSubscription), id.tenant, name})
-		}
-	}
-	slices.SortFunc(kept, func(a, b target) int { return strings.Compare(a.name, b.name) })
-	return kept
-}
-
-// planUnwantedCopies returns the steps that delete what the server will copy to the new version api, although a Keep document names it.
-func (p *Plan) planUnwantedCopies(ctx context.Context, f *Folder, api *Step) (steps []*Step, err error) {
-	if p.newTenants[api.tenant] {
-		return nil, nil
-	}
-
-	earlier := textOf(api.doc.spec, "succeeds")
-	for _, t := range f.listKeptAt(api) {
-		own, err := p.cluster.read(ctx, t)
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", t, err)
-		}
-		if own != nil || p.described[t.identify()] != nil { // it is no copy
-			continue
-		}
-
-		s := newStep(Delete, t)
-		t.name = nameSubscription(mergePatch(splitSubscriptionName(t.name), object{"api": earlier}))
-		if s.live, err = p.cluster.read(ctx, t); err != nil {
-			return nil, fmt.Errorf("read %s: %w", t, err)
-		}
-		if s.live != nil {
-			s.isCopy = true
-			s.addNote("a new version gets it as a copy from %s, and a Keep document leaves it out", formatValue(earlier))
-			steps = append(steps, s)
-		}
-	}
-	return steps, nil
-}
-
-// deleteCopy deletes the subscription that an earlier step has copied, if it has.
-func (p *Plan) deleteCopy(ctx context.Context, s *Step) error {
-	copied, err := p.cluster.read(ctx, s.target)
-	if err != nil {
-		return err
-	}
-	if copied == nil {
-		return nil
-	}
-
-	_, err = p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: copied.path, IfMatch: copied.etag})
-	return err
 }
 
 // copyTo returns the step that repeats s at the new version api, or nil if s writes no subscription of its predecessor.
@@ -158,30 +100,4 @@ func listScopesOfAPI(members object) (scopes []string) {
 		}
 	}
 	return scopes
-}
-
-// keepCopiesOut adds a Keep document for each subscription that an API has and its successor lacks. Otherwise a cluster that
-// is set up from the export would get a copy that somebody has deleted here.
-func (e *Export) keepCopiesOut(tenant string, all []*candidate) {
-	successors, isThere := map[string][]string{}, map[identity]bool{}
-	for _, c := range all {
-		isThere[c.identify()] = true
-		if earlier := textOf(c.raw, "succeeds"); c.kind.name == kindAPI && earlier != "" {
-			successors[earlier] = append(successors[earlier], c.name)
-		}
-	}
-
-	for _, c := range all {
-		if c.kind.name != kindSubscription || c.isLeftOut() {
-			continue
-		}
-		members := splitSubscriptionName(c.name)
-		for _, successor := range successors[textOf(members, "api")] {
-			copied := target{c.kind, tenant, nameSubscription(mergePatch(members, object{"api": successor}))}
-			if !isThere[copied.identify()] {
-				name := escapeVariables(HideURLPasswords(kindSubscription + "/" + copied.name))
-				e.Documents = append(e.Documents, Exported{Kind: kindKeep, Name: name, Tenant: tenant, file: path.Join(tenant, "keep.yaml")})
-			}
-		}
-	}
 }

@@ -493,10 +493,10 @@ func (p *Plan) MayEndAccess() bool {
 	})
 }
 
-// CountDeletions returns the number of objects that the plan deletes.
+// CountDeletions returns the number of existing objects that the plan deletes.
 func (p *Plan) CountDeletions() (n int) {
 	for _, s := range p.Steps {
-		if s.Action == Delete {
+		if s.Action == Delete && !s.isCopy {
 			n++
 		}
 	}

@@ -143,17 +143,21 @@ func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
 		"{kind: Application, name: Desk}", "{kind: Subscription, spec: {api: v1, application: Desk}}",
 		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: v1, application: Till}}")
 	root.apply(0, first)
-	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}",
-		"{kind: Keep, name: Subscription/v2/application/Desk}", "{kind: Keep, name: Subscription/v2/application/Unknown}")
+	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}", "{kind: API, name: v3, spec: {succeeds: v2}}",
+		"{kind: Keep, name: Subscription/v2/application/Desk}", "{kind: Keep, name: Subscription/v3/application/Till}",
+		"{kind: Keep, name: Subscription/v2/application/Unknown}", "{kind: Keep, name: Subscription/v2/client/c}")
 
-	root.apply(0, files, "--yes").says("a Keep document leaves it out")
+	root.apply(0, files).says("a Keep document leaves it out", `Unknown" leaves nothing out`, `client/c" leaves nothing out`)
 
+	assert.Empty(t, root.listStates("v3"))
 	assert.Equal(t, map[string]string{"Till": "active"}, root.listStates("v2"))
 	assert.Equal(t, map[string]string{"Desk": "active", "Till": "active"}, root.listStates("v1"))
 
-	t.Log("one that somebody adds later stays")
+	root.apply(0, files).says("the cluster matches the files")
+
+	t.Log("one that somebody adds later stays, and so does one that an interrupted run has left")
 	root.line(0, "subscription create v2 --application Desk")
-	root.apply(0, files, "--prune").says("the cluster matches the files")
+	root.apply(0, files, "--prune").says(`"Desk"`, "exists and stays")
 	assert.Len(t, root.listStates("v2"), 2)
 }
 
