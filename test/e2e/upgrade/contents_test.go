@@ -50,6 +50,7 @@ type contents struct {
 	Refresh        string            `json:"refresh"`
 	RevokedRefresh string            `json:"revoked_refresh"`
 	TenantToken    string            `json:"tenant_token"`
+	ReaderToken    string            `json:"reader_token"`
 	Gateway        string            `json:"gateway_credential"`
 	KeyIDs         []string          `json:"key_ids"`
 	Calls          []call            `json:"calls"`
@@ -170,6 +171,7 @@ func (s *site) fill(name string) contents {
 	f.fillFederation()
 	f.fillRequests()
 	f.fillAdministration()
+	f.fillLevel2()
 
 	f.Gateway = f.create("/admin/v1/gateways", object{"name": "edge-" + name}).Field("credential")
 	var set struct{ Keys []struct{ Kid string } }
@@ -410,4 +412,5 @@ func (s *site) checkSameCluster(c *contents) {
 	b.Cookies = maps.Clone(c.Cookies)
 	s.redeem(b, c.Web, b.Open(s.t, authorizePath(c.Web)))
 	s.As("Bearer "+c.TenantToken).Await(200, "GET", "/t/acme-"+c.Name+"/admin/v1/clients", nil)
+	s.checkReader(c)
 }

@@ -15,7 +15,7 @@ import (
 // fillFormerDefaults notes the calls that pass because of a default of feature level 1. A record keeps its meaning, so they
 // must go on passing after the level has risen.
 func (f *filler) fillFormerDefaults() {
-	outsider := f.addKeyManager()
+	outsider := f.addKeyManager("partner")
 	if f.readLevel() > 1 {
 		return
 	}
@@ -30,14 +30,14 @@ func (f *filler) fillFormerDefaults() {
 }
 
 // addKeyManager registers another server by its public key, and returns a token of one of its clients.
-func (f *filler) addKeyManager() string {
+func (f *filler) addKeyManager(name string) string {
 	key, err := testkey.GenerateRSA(2048)
 	require.NoError(f.t, err)
 	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	require.NoError(f.t, err)
-	at := "https://" + f.Name + ".example/partner"
+	at := "https://" + f.Name + ".example/" + name
 	f.add("/admin/v1/key-managers", "name", object{
-		"name": f.named("partner"), "type": "oidc", "issuer": at,
+		"name": f.named(name), "type": "oidc", "issuer": at,
 		"certificates": object{"kind": "pem", "value": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}))},
 	})
 
