@@ -11,7 +11,7 @@ import (
 // copies only those that exist before the version, so one run would otherwise end differently than two.
 func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 	for _, api := range slices.Clone(p.Steps) {
-		if !api.becomesNewVersion() {
+		if !api.mayGetCopies() {
 			if err := p.noteStayingCopies(ctx, f, api); err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 
 // copyTo returns the step that repeats s at the new version api, or nil if s writes no subscription of its predecessor.
 func (s *Step) copyTo(api *Step) *Step {
-	if s.kind.name != kindSubscription || s.doc == nil || !s.IsChange() || s.tenant != api.tenant {
+	if s.kind.name != kindSubscription || s.doc == nil || !s.IsChange() || s.tenant != api.tenant || !api.becomesNewVersion() {
 		return nil
 	}
 	earlier := textOf(api.doc.spec, "succeeds")

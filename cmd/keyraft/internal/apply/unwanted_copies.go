@@ -38,7 +38,7 @@ func (p *Plan) planUnwantedCopies(ctx context.Context, f *Folder, api *Step) (st
 // it goes back through them. isDescribed reports whether the files have that subscriber at one of them.
 func (p *Plan) findOriginal(ctx context.Context, api *Step, t target) (original *stored, isDescribed bool, err error) {
 	seen := map[*Step]bool{} // the server refuses a cycle, but only later
-	for original == nil && api != nil && api.becomesNewVersion() && !seen[api] {
+	for original == nil && api != nil && api.mayGetCopies() && !seen[api] {
 		seen[api] = true
 		earlier := textOf(api.doc.spec, "succeeds")
 		t.name = nameSubscription(mergePatch(splitSubscriptionName(t.name), object{"api": earlier}))
@@ -55,7 +55,7 @@ func (p *Plan) findOriginal(ctx context.Context, api *Step, t target) (original 
 func newCopyDeletion(t target, original *stored) *Step {
 	s := newStep(Delete, t)
 	s.live, s.isCopy = original, true
-	s.addNote("a new version gets it as a copy, and a Keep document leaves it out")
+	s.addNote("a version gets it as a copy when it is first enabled, and a Keep document leaves it out")
 	if original.members["state"] == "blocked" {
 		s.addNote("it is a block, which then does not hold at the new version")
 	}

@@ -63,3 +63,14 @@ func (s *Step) becomesNewVersion() bool {
 	}
 	return s.live == nil || textOf(s.live.members, "succeeds") != earlier
 }
+
+// mayGetCopies reports whether the server may copy subscriptions in this step. It does so when a version is first enabled, and does
+// not show whether a disabled one has been.
+func (s *Step) mayGetCopies() bool {
+	if s.kind.name != kindAPI || s.doc == nil || s.first != nil || textOf(s.doc.spec, "succeeds") == "" {
+		return false
+	}
+
+	isEnabledNow := s.live != nil && s.live.members["enabled"] == false && s.finalMembers()["enabled"] != false
+	return isEnabledNow || s.becomesNewVersion()
+}

@@ -159,6 +159,13 @@ func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
 	root.line(0, "subscription create v2 --application Desk")
 	root.apply(0, files, "--prune").says(`"Desk"`, "exists and stays")
 	assert.Len(t, root.listStates("v2"), 2)
+
+	t.Log("a version that is enabled later gets its copies then")
+	later := joinDocuments(files, "{kind: API, name: v4, spec: {succeeds: v2, enabled: false}}",
+		"{kind: Keep, name: Subscription/v4/application/Till}")
+	root.apply(0, later)
+	root.apply(0, strings.Replace(later, "enabled: false", "enabled: true", 1), "--yes")
+	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v4"))
 }
 
 // listStates returns the states of an API's subscriptions, by application.
