@@ -19,7 +19,8 @@ func TestForbiddenAddressesAreRefusedAtRegistration(t *testing.T) {
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true})
 	d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_id": "app", "redirect_uris": []string{callback}})
-	for _, at := range []string{"https://0.0.0.0:0/x", "https://[::]:0/x"} {
+	port := d.BaseURL[strings.LastIndex(d.BaseURL, ":"):] // the node's own, since a logout URL cannot have port 0
+	for _, at := range []string{"https://0.0.0.0" + port + "/x", "https://[::ffff:0.0.0.0]" + port + "/x"} {
 		for member, value := range map[string]any{"jwks_uri": at, "backchannel_logout_uri": at, "request_uris": []string{at}} {
 			body := map[string]any{"redirect_uris": []string{callback}, member: value}
 			for _, refusal := range []Response{
