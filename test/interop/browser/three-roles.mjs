@@ -147,7 +147,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
     await bob.field('Message').fill('We sell rail holidays.')
     await bob.picture('roles-08-ask')
     await bob.confirm('Ask for access')
-    await bob.row('trains').getByText('requested').waitFor()
+    await bob.row('Train Travel API').getByText('requested').waitFor()
     shop = bob.window.url()
   })
 
@@ -181,7 +181,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
       }
     }
     await bob.window.goto(shop)
-    await bob.row('trains').getByText('active').waitFor()
+    await bob.row('Train Travel API').getByText('active').waitFor()
     await bob.picture('roles-12-application')
     await bob.tab('API keys')
     await bob.button('New API key')
@@ -213,7 +213,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
     await mailWith(carls.email, 'Somebody has left')
     const carl = await signedIn(t, carls)
     await carl.window.goto(shop)
-    await carl.row('trains').getByText('active').waitFor()
+    await carl.row('Train Travel API').getByText('active').waitFor()
     await carl.window.getByText('No longer in the team').waitFor()
     await carl.picture('roles-14-team')
   })
