@@ -64,5 +64,7 @@ func isUnsent(err error) bool {
 		closedBefore = "http: server closed idle connection"
 		streamUnread = "http2: Transport: cannot retry err" // after GOAWAY or REFUSED_STREAM (RFC 9113 §8.7)
 	)
-	return err.Error() == closedBefore || strings.HasPrefix(err.Error(), streamUnread) || hasTooManyHeaders(err)
+	// TLS returns net.ErrClosed if the backend's alert has closed the connection first. net/http wraps it if it had written a byte.
+	text := err.Error()
+	return text == closedBefore || text == net.ErrClosed.Error() || strings.HasPrefix(text, streamUnread) || hasTooManyHeaders(err)
 }

@@ -2,8 +2,10 @@ package gatewayserver
 
 import (
 	"crypto/tls"
+	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -45,4 +47,15 @@ func TestCallFailsOnlyIfItsBackendGotNothing(t *testing.T) {
 		require.Error(t, err, name)
 		assert.Equal(t, c.hasFailed, d.hasFailed(err), "%s: %v", name, err)
 	}
+}
+
+func TestAWriteToAClosedConnectionIsUnsentOnlyIfItWasTheFirst(t *testing.T) {
+	client, _ := net.Pipe()
+	require.NoError(t, client.Close())
+	secured := tls.Client(client, &tls.Config{ServerName: "backend.example"})
+	_ = secured.Close()
+	_, err := secured.Write([]byte("GET"))
+
+	assert.True(t, isUnsent(err), "%v", err)
+	assert.False(t, isUnsent(fmt.Errorf("net/http: HTTP/1.x transport connection broken: %w", err)))
 }
