@@ -46,7 +46,8 @@ func TestKerberos(t *testing.T) {
 	out = cli(1, "kerberos-realm", "check", kdc.Realm, "--ticket", token)
 	assert.Contains(t, out, "ok     ticket: alice@EXAMPLE.COM for HTTP/localhost", "the check of a ticket says\n%s", out)
 	ask(400, "OTHER.COM", token)
-	ask(400, kdc.Realm, token, "scope", "openid orders") // no role, and nothing is used up
+	ask(400, kdc.Realm, token, "scope", "orders") // no role, and nothing is used up
+	assert.Equal(t, "openid", ask(200, kdc.Realm, kdc.Token(t), "scope", "openid orders")["scope"])
 	got := ask(200, kdc.Realm, token, "scope", "openid profile offline_access")
 	me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
 	assert.Equal(t, "EXAMPLE.COM/alice", me["preferred_username"])

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -70,7 +71,8 @@ func TestDirectoryUserSignsInUntilRemoved(t *testing.T) {
 	ask(400, "CORP/dave", phrase) // built in, and in no directory
 	ask(400, "alice", "wrong")
 	// has no role for orders
-	ask(400, "bob", phrase)
+	assert.ElementsMatch(t, []string{"openid", "email", "offline_access"}, strings.Fields(ask(200, "bob", phrase)["scope"].(string)))
+	s.webToken(400, "grant_type", "password", "username", "bob", "password", phrase, "scope", "orders")
 	// of the first store that has him
 	bob := s.webToken(200, "grant_type", "password", "username", "bob", "password", phrase, "scope", "openid offline_access")
 
