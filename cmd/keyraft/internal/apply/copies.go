@@ -23,7 +23,7 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 				return err
 			}
 			if !isAdmin { // hers gets its copies later, when it is confirmed
-				noteLateCopies(f, api)
+				p.refuseKeptCopies(f, api)
 				continue
 			}
 		}

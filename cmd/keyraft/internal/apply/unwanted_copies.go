@@ -76,10 +76,12 @@ func (p *Plan) deleteCopy(ctx context.Context, s *Step) error {
 	return err
 }
 
-// noteLateCopies is for the new version of a developer, which gets its copies when an administrator confirms it.
-func noteLateCopies(f *Folder, api *Step) {
+// refuseKeptCopies is for the new version of a developer. It gets its copies when an administrator confirms it, and by then this
+// run has ended and cannot delete them.
+func (p *Plan) refuseKeptCopies(f *Folder, api *Step) {
 	for _, t := range f.listKeptAt(api) {
-		api.addNote("%s comes as a copy with the confirmation, in spite of its Keep document; delete it then", t)
+		p.problems.add(api.doc.locate("succeeds"), "succeeds: a Keep document cannot leave out %s, since your version gets its copies "+
+			"only when it is confirmed; remove that document, and delete the copy after the confirmation", t)
 	}
 }
 

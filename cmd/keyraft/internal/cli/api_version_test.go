@@ -168,6 +168,40 @@ func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
 	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v4"))
 }
 
+func TestThePlanSaysThatAKeepDocumentLeavesOutABlock(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	first := joinDocuments("{kind: API, name: v1}", "{kind: Application, name: Thief}",
+		"{kind: Subscription, spec: {api: v1, application: Thief, state: blocked}}")
+	root.apply(0, first)
+
+	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}", "{kind: Keep, name: Subscription/v2/application/Thief}")
+	root.apply(0, files, "--yes").says("it is a block, which then does not hold")
+
+	assert.Empty(t, root.listStates("v2"))
+	assert.Equal(t, map[string]string{"Thief": "blocked"}, root.listStates("v1"))
+}
+
+func TestADevelopersNewVersionCannotLeaveOutACopy(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	const first = "{kind: API, name: v1}"
+	ann.apply(0, first)
+	root.line(0, "api confirm v1")
+	root.apply(0, joinDocuments("{kind: Application, name: Desk}", "{kind: Subscription, spec: {api: v1, application: Desk}}"))
+	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}")
+
+	refused := ann.apply(2, joinDocuments(files, "{kind: Keep, name: Subscription/v2/application/Desk}"))
+	assert.Empty(t, refused.says("Desk", "a Keep document cannot leave out", "delete the copy after the confirmation").writes)
+
+	ann.apply(0, files)
+	root.line(0, "api confirm v2")
+	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v2"))
+}
+
 // listStates returns the states of an API's subscriptions, by application.
 func (e *applyEnv) listStates(api string) map[string]string {
 	var page struct {
