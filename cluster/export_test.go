@@ -34,3 +34,12 @@ func (n *Node) ConfirmWith(ids []string, term uint64, patience time.Duration) bo
 	}
 	return n.reader.confirmWithFastest(q)
 }
+
+// WatchSuspectedLeader follows up one suspicion, and returns when that has ended.
+func (n *Node) WatchSuspectedLeader(ctx context.Context) { n.failover.watchLeader(ctx) }
+
+// LoseAndFindLeader signals what a follower sees when its leader is silent for a moment.
+func (n *Node) LoseAndFindLeader() {
+	n.group.leadership.set("", "")
+	n.group.leadership.set(n.group.currentLeader())
+}

@@ -88,6 +88,7 @@ func (f *failover) watchLeader(ctx context.Context) {
 		if !restUntil(ctx, changed, pause) {
 			return
 		}
+		changed = f.group.leadership.nextChange() // the last change may have left the same leader, and its signal stays closed
 	}
 }
 
