@@ -186,8 +186,8 @@ func hasPay(got apitest.Response) bool {
 	return slices.Contains(strings.Fields(got.Field("scope")), "pay")
 }
 
-// losesReadInExchange reports whether a token has an audience at which no subscription gives the scope read. The prober has
-// none of its own, so only that of the token's first client counts.
+// losesReadInExchange reports whether a token keeps an audience at which no subscription gives the scope read. The prober has
+// none of its own, so only that of the token's first client counts. An audience at which no API admits it is left out instead.
 func (w *world) losesReadInExchange(c *credential) bool {
 	if c.kind != accessToken {
 		return false
@@ -198,7 +198,8 @@ func (w *world) losesReadInExchange(c *credential) bool {
 		isSandbox, holders := a.holdersOf(exchanged)
 		givesRead := func(h holder) bool { return a.find(h).covers(isSandbox) && !a.find(h).lacksRead }
 		keepsRead := a.policy == open || slices.ContainsFunc(holders, givesRead) || w.givesReadFor(a, exchanged)
-		return a.audience != "" && strings.Contains(audiences, `"`+a.audience+`"`) && !keepsRead
+		keepsAudience := a.admits(exchanged) && a.audience != "" && strings.Contains(audiences, `"`+a.audience+`"`)
+		return keepsAudience && !keepsRead
 	})
 }
 

@@ -601,6 +601,7 @@ func (m *model) deleteKey(c *client) {
 	if c.mapped {
 		m.passBlocksOn(c, c.app.tenant)
 		c.app = nil
+		c.key = ""
 		c.mapped = false
 		return
 	}
