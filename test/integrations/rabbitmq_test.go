@@ -52,7 +52,10 @@ func TestGuideRabbitMQ(t *testing.T) {
 	}
 	g.check("scope and audience checked", func(t *testing.T) {
 		const issue = "keyraft token issue --client-id shop --client-secret-file shop.secret "
-		assert.False(t, accepts(t, g.runScript(issue)), "a token for another audience, or only for reading, can publish")
+		assert.True(t, accepts(t, g.runScript(issue)), "a subscriber's plain token cannot publish")
+		g.runScript("keyraft api create billing --audience billing && keyraft subscription create billing --client-id shop")
+		const allScopes = "--scope 'rabbitmq.configure:*/orders rabbitmq.read:*/orders rabbitmq.write:*/*'"
+		assert.False(t, accepts(t, g.runScript(issue+"--audience billing "+allScopes)), "a token for another audience can publish")
 		assert.False(t, accepts(t, g.runScript(issue+"--audience rabbitmq --scope 'rabbitmq.read:*/orders'")), "a token for another audience, or only for reading, can publish")
 		_, err := g.tryScript(issue + "--resource rabbitmq")
 		assert.ErrorContains(t, err, "audience=rabbitmq", "resource=rabbitmq")
