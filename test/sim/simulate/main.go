@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -141,12 +142,18 @@ func (r *runner) build(dir string) error {
 
 // runSeed runs one seed in a process. defect is the name of a mutant, or empty.
 func (r *runner) runSeed(number uint64, histories int, defect string) (seed.Result, error) {
-	out := io.Discard
+	var output bytes.Buffer
+	var out io.Writer = &output
 	if r.replay {
 		out = os.Stdout
 	}
 	plan := seed.Plan{Seed: number, Histories: histories, Faults: r.faults, Exact: !r.standard, Verbose: r.replay, PrintAtOnce: r.printAtOnce}
-	return seed.Run(context.Background(), r.binary, plan, out, defectVariable+"="+defect)
+	got, err := seed.Run(context.Background(), r.binary, plan, out, defectVariable+"="+defect)
+
+	if v := got.Violation; v != nil && v.Invariant == "crash" && defect == "" { // its replay may not crash
+		r.logf("%s", output.Bytes())
+	}
+	return got, err
 }
 
 func (r *runner) replaySeed() error {
