@@ -220,11 +220,15 @@ func (w *world) removeKey() {
 	w.deleteKey(c)
 }
 
+func (w *world) onlyAdministratorDeletes(a *application) bool {
+	hasAdministratorsClient := slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped || c.disabled })
+	return hasAdministratorsClient || w.isBlockedAnywhere(a)
+}
+
 func (w *world) removeApplication() {
 	a := w.pickApplication(anyApplication)
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
-	hasAdministratorsClient := slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped || c.disabled })
-	if isDeveloper && (hasAdministratorsClient || w.isBlockedAnywhere(a)) {
+	if isDeveloper && w.onlyAdministratorDeletes(a) {
 		w.attempt(as, "deleteApplication", nil, a.id)
 		return
 	}

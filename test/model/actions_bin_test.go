@@ -107,14 +107,13 @@ func (w *world) binClient() {
 }
 
 func (w *world) binApplication() {
-	isLinked := func(c *client) bool { return c.mapped }
 	a := w.pickApplication(anyApplication)
 	own := where(w.clientsOf(a), func(c *client) bool { return c.manager == nil && !c.mapped })
 	apiKeys := where(w.credentials, func(c *credential) bool { return c.kind == apiKey && c.app == a && c.endedWith == "" })
 	returnSubscriptions := w.keepSubscriptions(holder{app: a})
 
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
-	if isDeveloper && (slices.ContainsFunc(w.clientsOf(a), isLinked) || w.isBlockedAnywhere(a)) {
+	if isDeveloper && w.onlyAdministratorDeletes(a) {
 		as, isDeveloper = w.here().admin, false
 	}
 	w.do(as, "deleteApplication", nil, a.id)
