@@ -45,6 +45,8 @@ func (m *model) restore(b backup, exact bool) {
 			c.endedWith = "the restore"
 		case exact:
 			c.endedWith = old.endedWith
+			c.goodUntil = old.goodUntil // a later rotation has given a secret an end
+			c.goneAt = old.goneAt
 		}
 	}
 
