@@ -159,8 +159,9 @@ func (w *world) exchange() {
 	if subject.user != nil && !slices.ContainsFunc(w.credentials, hasConsented) {
 		panic(nothingToPick{})
 	}
-	withholdsRead := func(a *api) bool { return a.tenant == w.in && a.find(web.holderIn(w.in)).lacksRead }
-	if slices.ContainsFunc(w.apis, withholdsRead) { // the scope read may have brought that API's audience to the subject token
+	root := cmp.Or(subject.root, subject.client)
+	withholdsRead := func(a *api) bool { return a.find(web.holderIn(w.in)).lacksRead || a.find(root.holderIn(w.in)).lacksRead }
+	if slices.ContainsFunc(w.apisOf(w.in), withholdsRead) { // the scope read may have brought that API's audience to the subject token
 		panic(nothingToPick{})
 	}
 
@@ -170,7 +171,7 @@ func (w *world) exchange() {
 	if subject.kind == foreignToken {
 		c.grounds = []string{exchangedFrom(subject.manager)}
 	}
-	c.root = cmp.Or(subject.root, subject.client)
+	c.root = root
 	w.keepToken(c, got, subject.payer, subject)
 }
 

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -134,11 +133,14 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 
 	if c.exchangeable {
 		got := s.as("prober").Send("POST", "/oauth2/token", form(exchangeOf(c, "read")...))
-		if want == works && w.losesReadInExchange(c) {
+		switch {
+		case want == refused: // a token that has ended must not get as far as its scope
+			compare("an exchange", got.Status == 200 || got.Field("error") == "invalid_scope", got.Body)
+		case w.losesReadInExchange(c):
 			compare("an exchange, up to the check of its scope", got.Field("error") == "invalid_scope", got.Body)
-		} else {
-			// A token that has ended must not get as far as its scope.
-			compare("an exchange", got.Status == 200 || want == refused && got.Field("error") == "invalid_scope", got.Body)
+		default:
+			compare("an exchange", got.Status == 200, got.Body)
+			w.checkExchangedAudiences(c, got.Field("access_token"))
 		}
 	}
 
@@ -184,23 +186,6 @@ func (c *credential) noteRefresh(got apitest.Response) (pays bool) {
 
 func hasPay(got apitest.Response) bool {
 	return slices.Contains(strings.Fields(got.Field("scope")), "pay")
-}
-
-// losesReadInExchange reports whether a token keeps an audience at which no subscription gives the scope read. The prober has
-// none of its own, so only that of the token's first client counts. An audience at which no API admits it is left out instead.
-func (w *world) losesReadInExchange(c *credential) bool {
-	if c.kind != accessToken {
-		return false
-	}
-	exchanged := &credential{client: &client{name: "prober", tenant: c.tenant}, root: cmp.Or(c.root, c.client)}
-	audiences := apitest.ToJSON(w.sites[c.tenant].as("prober").Send("POST", "/oauth2/introspect", form("token", c.text)).JSON["aud"])
-	return slices.ContainsFunc(w.apisOf(c.tenant), func(a *api) bool {
-		isSandbox, holders := a.holdersOf(exchanged)
-		givesRead := func(h holder) bool { return a.find(h).covers(isSandbox) && !a.find(h).lacksRead }
-		keepsRead := a.policy == open || slices.ContainsFunc(holders, givesRead) || w.givesReadFor(a, exchanged)
-		keepsAudience := a.admits(exchanged) && a.audience != "" && strings.Contains(audiences, `"`+a.audience+`"`)
-		return keepsAudience && !keepsRead
-	})
 }
 
 func exchangeOf(c *credential, scope string) []string {
