@@ -200,6 +200,10 @@ func TestADevelopersNewVersionCannotLeaveOutACopy(t *testing.T) {
 	ann.apply(0, files)
 	root.line(0, "api confirm v2")
 	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v2"))
+
+	ann.line(0, "subscription delete v2 --application Desk --yes")
+	ann.apply(0, joinDocuments(files, "{kind: Keep, name: Subscription/v2/application/Desk}"))
+	assert.Empty(t, root.listStates("v2"))
 }
 
 // listStates returns the states of an API's subscriptions, by application.
