@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"io"
+	"math/bits"
 	"net"
 	"net/netip"
 	"os"
@@ -211,8 +212,8 @@ func (e *endpoint) dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
 
-	near := &conn{owner: e, addr: &net.TCPAddr{IP: net.ParseIP(e.host), Port: 40000}, wake: time.NewTimer(0)}
-	far := &conn{owner: l.owner, addr: l.addr, wake: time.NewTimer(0), accepted: true, peer: near}
+	near := &conn{owner: e, addr: &net.TCPAddr{IP: net.ParseIP(e.host), Port: 40000}, wake: time.NewTimer(0), dice: n.dice.fork()}
+	far := &conn{owner: l.owner, addr: l.addr, wake: time.NewTimer(0), accepted: true, peer: near, dice: n.dice.fork()}
 	near.peer = far
 	n.conns = append(n.conns, near, far)
 	l.backlog <- far
@@ -278,6 +279,9 @@ type conn struct {
 	addr     *net.TCPAddr
 	peer     *conn
 	accepted bool
+	// dice draws the delays of its packets. A node closes its connections in the order of their addresses in memory, which differs
+	// between two runs, so shared dice would give them other delays each time.
+	dice *dice
 
 	inbox    []packet
 	received int
@@ -385,8 +389,8 @@ func (c *conn) send(data []byte) {
 	if to.err != nil {
 		return
 	}
-	due := time.Now().Add(n.distances[link{c.owner.host, to.owner.host}] + n.dice.between(50*time.Microsecond, n.latency))
-	n.trace = (n.trace ^ uint64(due.UnixNano()) ^ uint64(len(data))<<40) * 0x100000001b3
+	due := time.Now().Add(n.distances[link{c.owner.host, to.owner.host}] + c.dice.between(50*time.Microsecond, n.latency))
+	n.trace += bits.RotateLeft64(uint64(due.UnixNano())*0x9e3779b97f4a7c15, len(data)) // a sum ignores the order within an instant
 	to.inbox = append(to.inbox, packet{data: data, due: due, number: to.received})
 	to.received++
 	if len(to.inbox) == 1 {

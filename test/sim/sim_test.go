@@ -60,7 +60,15 @@ const blockedByMutex = "a goroutine sleeps while another waits for its mutex"
 // goroutines, not at the time, so load cannot mislead it. header finds the state in a goroutine's stack trace.
 func watchClock(header *regexp.Regexp) {
 	stacks := make([]byte, 32<<20)
+	var before time.Duration
 	for range time.Tick(10 * time.Second) {
+		// Looking at the goroutines allocates, and addresses decide the order of some maps. So a working process is left alone.
+		used := usedCPU()
+		isWorking := used-before > 50*time.Millisecond
+		if before = used; isWorking {
+			continue
+		}
+
 		all := stacks[:runtime.Stack(stacks, true)]
 		var locked, active bool
 		for _, match := range header.FindAllSubmatch(all, -1) {
@@ -78,6 +86,12 @@ func watchClock(header *regexp.Regexp) {
 			panic(fmt.Sprintf("%s\n%s", blockedByMutex, all))
 		}
 	}
+}
+
+func usedCPU() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for a wrong argument
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // TestFixedSeeds runs a few seeds with the standard runtime. All time is simulated, so load does not matter.
