@@ -1,6 +1,7 @@
 package integrations
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -55,9 +56,13 @@ func TestGuideRabbitMQ(t *testing.T) {
 		assert.True(t, accepts(t, g.runScript(issue)), "a subscriber's plain token cannot publish")
 		g.runScript("keyraft api create billing --audience billing && keyraft subscription create billing --client-id shop")
 		const allScopes = "--scope 'rabbitmq.configure:*/orders rabbitmq.read:*/orders rabbitmq.write:*/*'"
-		assert.False(t, accepts(t, g.runScript(issue+"--audience billing "+allScopes)), "a token for another audience can publish")
+		forBilling := g.runScript(issue + "--audience billing " + allScopes)
+		claims, err := base64.RawURLEncoding.DecodeString(strings.Split(forBilling, ".")[1])
+		require.NoError(t, err)
+		require.Contains(t, string(claims), "rabbitmq.write:*/*", "RabbitMQ would refuse it for its scopes")
+		assert.False(t, accepts(t, forBilling), "a token for another audience can publish")
 		assert.False(t, accepts(t, g.runScript(issue+"--audience rabbitmq --scope 'rabbitmq.read:*/orders'")), "a token for another audience, or only for reading, can publish")
-		_, err := g.tryScript(issue + "--resource rabbitmq")
+		_, err = g.tryScript(issue + "--resource rabbitmq")
 		assert.ErrorContains(t, err, "audience=rabbitmq", "resource=rabbitmq")
 	})
 	g.check("UI signs in, in Chromium", func(t *testing.T) {
