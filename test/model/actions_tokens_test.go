@@ -160,7 +160,9 @@ func (w *world) exchange() {
 		panic(nothingToPick{})
 	}
 	root := cmp.Or(subject.root, subject.client)
-	withholdsRead := func(a *api) bool { return a.find(web.holderIn(w.in)).lacksRead || a.find(root.holderIn(w.in)).lacksRead }
+	withholdsRead := func(a *api) bool {
+		return a.find(web.holderIn(w.in)).lacksRead || a.find(root.holderIn(w.in)).lacksRead
+	}
 	if slices.ContainsFunc(w.apisOf(w.in), withholdsRead) { // the scope read may have brought that API's audience to the subject token
 		panic(nothingToPick{})
 	}
