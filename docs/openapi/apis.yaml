@@ -678,6 +678,7 @@ components:
           access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
           warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
           under_way: {type: boolean, description: 'Read-only. The last change has yet to reach some subscribers. Until it has, the API takes no other change, and gateways refuse a new version'}
+          awaits_subscribers: {type: boolean, description: 'Read-only. The API has yet to get the subscriptions and blocks of the one that it `succeeds`. It gets them when it is first both confirmed and enabled'}
           unconfirmed: {type: boolean, description: 'Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force'}
         audience:
           description: A token needs one of these audiences. If omitted, the audience setting of the gateway decides

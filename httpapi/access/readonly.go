@@ -67,7 +67,7 @@ func DropMembers(c *fasthttp.RequestCtx, sent Document, shown any, names ...stri
 // rejected.
 func isStatus(name string) bool {
 	switch name {
-	case "warnings", "unknown_scopes", "waiting", "locked_until", "owner_name", "deletion", "error", "under_way",
+	case "warnings", "unknown_scopes", "waiting", "locked_until", "owner_name", "deletion", "error", "under_way", "awaits_subscribers",
 		"previous_secret_valid", "previous_secret_expires_at", "consumer_secret_expires_at", "only_admin_deletes":
 		return true
 	}

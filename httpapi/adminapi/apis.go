@@ -46,6 +46,9 @@ type apiBody struct {
 	UnderWay    bool             `json:"under_way,omitempty"`   // read-only
 	OpenAPI     *documentBody    `json:"openapi,omitempty"`     // not in lists, for which it would take too long
 	OwnerName   string           `json:"owner_name,omitempty"`  // read-only
+
+	AwaitsSubscribers bool `json:"awaits_subscribers,omitempty"` // read-only
+
 	apiAccess
 	apiKeySettings
 	backendSettings
@@ -221,8 +224,10 @@ func (r *request) ownVersion(stored *state.API) *state.API {
 
 // apiRow returns the caller's version of an API, with what she should know about it.
 func (r *request) apiRow(stored *state.API) row[apiBody] {
-	b := apiBodyOf(r.view, r.ownVersion(stored))
+	own := r.ownVersion(stored)
+	b := apiBodyOf(r.view, own)
 	b.Unconfirmed = stored.AwaitsConfirmation()
+	b.AwaitsSubscribers = b.Succeeds != "" && (own.AwaitsSubscribers() || stored.GetCopying())
 	change, _ := r.view.APIChange(r.tenant, stored.GetName()) // a failed read fails the request
 	b.UnderWay = change != nil
 	if b.Owner != "" && r.mayDecideFor(stored.GetName()) {
@@ -230,7 +235,7 @@ func (r *request) apiRow(stored *state.API) row[apiBody] {
 		b.OwnerName = owner.GetUsername()
 	}
 	b.Warnings = slices.Concat(b.Warnings, r.warnings, warnOfComingVersion(r.view, stored), warnOfConfirmation(r.view, stored))
-	b.Warnings = append(b.Warnings, r.warnOfRefusedBackends(r.ownVersion(stored))...)
+	b.Warnings = append(b.Warnings, r.warnOfRefusedBackends(own)...)
 	if stored.GetDisabledByAdmin() && !r.caller.IsAdmin() {
 		b.Warnings = append(b.Warnings, "enabled: an administrator has disabled the API, and only an administrator can enable it")
 	}

@@ -38,6 +38,9 @@ type API struct {
 	// Audience A token needs one of these audiences. If omitted, the audience setting of the gateway decides
 	Audience []string `json:"audience,omitzero"`
 
+	// AwaitsSubscribers Read-only. The API has yet to get the subscriptions and blocks of the one that it `succeeds`. It gets them when it is first both confirmed and enabled
+	AwaitsSubscribers *bool `json:"awaits_subscribers,omitzero"`
+
 	// Backend The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context
 	Backend string `json:"backend,omitzero"`
 
@@ -404,6 +407,9 @@ type APIMembers struct {
 
 	// Audience A token needs one of these audiences. If omitted, the audience setting of the gateway decides
 	Audience any `json:"audience,omitzero"`
+
+	// AwaitsSubscribers Read-only. The API has yet to get the subscriptions and blocks of the one that it `succeeds`. It gets them when it is first both confirmed and enabled
+	AwaitsSubscribers *bool `json:"awaits_subscribers,omitzero"`
 
 	// Backend The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context
 	Backend string `json:"backend,omitzero"`

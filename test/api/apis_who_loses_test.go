@@ -226,7 +226,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,
 			"keep_host": true, "keep_origin": true, "backend_timeout": 60,
 		}},
-		fixed: []string{"name", "kind", "created_at", "unconfirmed", "warnings", "owner_name", "under_way"},
+		fixed: []string{"name", "kind", "created_at", "unconfirmed", "warnings", "owner_name", "under_way", "awaits_subscribers"},
 	})
 }
 

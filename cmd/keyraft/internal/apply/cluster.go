@@ -206,6 +206,7 @@ type stored struct {
 	isRequest       bool  // a subscription that the caller can ask for, but not decide about
 	hasLostPlan     bool  // a subscription whose API no longer offers its plan
 	isUnconfirmed   bool  // an API, or its draft, waits for an administrator
+	awaitsCopies    bool  // a new version has yet to get the subscriptions of its predecessor
 	wantsProduction bool  // a subscription for the sandbox whose developer has asked for all keys
 	wantedScopes    []any // that a subscription's developer has asked for beyond its own
 }
@@ -276,6 +277,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found.hasLostPlan = hasLostPlan(raw)
 	found.warnings = collectTexts(raw["warnings"], nil)
 	found.isUnconfirmed = raw["unconfirmed"] == true
+	found.awaitsCopies = raw["awaits_subscribers"] == true
 	found.sharedBy = textOf(raw, "shared_by")
 	found.wantsProduction = raw["production_requested"] == true
 	found.wantedScopes, _ = raw["requested_scopes"].([]any)

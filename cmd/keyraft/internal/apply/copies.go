@@ -11,22 +11,23 @@ import (
 // copies only those that exist before the version, so one run would otherwise end differently than two.
 func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 	for _, api := range slices.Clone(p.Steps) {
-		if !api.mayGetCopies() {
+		if !api.awaitsCopies() {
 			if err := p.noteStayingCopies(ctx, f, api); err != nil {
 				return err
 			}
 			continue
 		}
-		if !p.newTenants[api.tenant] {
-			isAdmin, err := p.cluster.isAdmin(ctx, api.tenant)
-			if err != nil {
-				return err
-			}
-			if !isAdmin { // hers gets its copies later, when it is confirmed
-				p.refuseKeptCopies(f, api)
-				continue
-			}
+		isLate, err := p.getsCopiesLater(ctx, api)
+		if err != nil {
+			return err
 		}
+		if isLate {
+			p.refuseKeptCopies(f, api)
+		}
+		if isLate || !api.getsCopies() {
+			continue
+		}
+
 		unwanted, err := p.planUnwantedCopies(ctx, f, api)
 		if err != nil {
 			return err
@@ -45,6 +46,20 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 		p.Steps = steps
 	}
 	return nil
+}
+
+// getsCopiesLater reports whether a version is a developer's, or waits for a confirmation. It then gets its copies in no run of an
+// administrator.
+func (p *Plan) getsCopiesLater(ctx context.Context, api *Step) (bool, error) {
+	if p.newTenants[api.tenant] {
+		return false, nil
+	}
+	if api.live != nil && api.live.isUnconfirmed {
+		return true, nil
+	}
+
+	isAdmin, err := p.cluster.isAdmin(ctx, api.tenant)
+	return !isAdmin, err
 }
 
 // copyTo returns the step that repeats s at the new version api, or nil if s writes no subscription of its predecessor.

@@ -38,7 +38,7 @@ func (p *Plan) planUnwantedCopies(ctx context.Context, f *Folder, api *Step) (st
 // it goes back through them. isDescribed reports whether the files have that subscriber at one of them.
 func (p *Plan) findOriginal(ctx context.Context, api *Step, t target) (original *stored, isDescribed bool, err error) {
 	seen := map[*Step]bool{} // the server refuses a cycle, but only later
-	for original == nil && api != nil && api.mayGetCopies() && !seen[api] {
+	for original == nil && api != nil && api.getsCopies() && !seen[api] {
 		seen[api] = true
 		earlier := textOf(api.doc.spec, "succeeds")
 		t.name = nameSubscription(mergePatch(splitSubscriptionName(t.name), object{"api": earlier}))
@@ -76,12 +76,12 @@ func (p *Plan) deleteCopy(ctx context.Context, s *Step) error {
 	return err
 }
 
-// refuseKeptCopies is for the new version of a developer. It gets its copies when an administrator confirms it, and by then this
-// run has ended and cannot delete them.
+// refuseKeptCopies is for a version that gets its copies when no run is there to delete them.
 func (p *Plan) refuseKeptCopies(f *Folder, api *Step) {
 	for _, t := range f.listKeptAt(api) {
-		p.problems.add(api.doc.locate("succeeds"), "succeeds: a Keep document cannot leave out %s, since your version gets its copies "+
-			"only when it is confirmed; remove that document, and delete the copy after the confirmation", t)
+		p.problems.add(api.doc.locate("succeeds"), "succeeds: the Keep document %s works only if an administrator's files bring "+
+			"this version into force; remove that document, and run 'keyraft subscription delete' once the version is confirmed and enabled",
+			formatValue(t.identify().record))
 	}
 }
 
@@ -132,13 +132,13 @@ func (f *Folder) listKeptAt(api *Step) (kept []target) {
 	return kept
 }
 
-// keepCopiesOut adds a Keep document for each subscription that an API has and its successor lacks. Otherwise a cluster that
-// is set up from the export would get a copy that somebody has deleted here.
+// keepCopiesOut adds a Keep document for each subscription that an API has and its successor lacks, once that has got its copies.
+// Otherwise a cluster that is set up from the export would get a copy that somebody has deleted here.
 func (e *Export) keepCopiesOut(tenant string, all []*candidate) {
 	successors, isThere := map[string][]string{}, map[identity]bool{}
 	for _, c := range all {
 		isThere[c.identify()] = true
-		if earlier := textOf(c.raw, "succeeds"); c.kind.name == kindAPI && earlier != "" {
+		if earlier := textOf(c.raw, "succeeds"); c.kind.name == kindAPI && earlier != "" && c.raw["awaits_subscribers"] != true {
 			successors[earlier] = append(successors[earlier], c.name)
 		}
 	}

@@ -64,13 +64,15 @@ func (s *Step) becomesNewVersion() bool {
 	return s.live == nil || textOf(s.live.members, "succeeds") != earlier
 }
 
-// mayGetCopies reports whether the server may copy subscriptions in this step. It does so when a version is first enabled, and does
-// not show whether a disabled one has been.
-func (s *Step) mayGetCopies() bool {
-	if s.kind.name != kindAPI || s.doc == nil || s.first != nil || textOf(s.doc.spec, "succeeds") == "" {
+// awaitsCopies reports whether the step is that of a version which has yet to get the subscriptions of its predecessor.
+func (s *Step) awaitsCopies() bool {
+	if s.kind.name != kindAPI || s.doc == nil || s.first != nil {
 		return false
 	}
 
-	isEnabledNow := s.live != nil && s.live.members["enabled"] == false && s.finalMembers()["enabled"] != false
-	return isEnabledNow || s.becomesNewVersion()
+	earlier := textOf(s.doc.spec, "succeeds")
+	return earlier != "" && (s.live == nil || s.live.awaitsCopies || textOf(s.live.members, "succeeds") != earlier)
 }
+
+// getsCopies reports whether the server copies them in this step, provided that the version needs no confirmation.
+func (s *Step) getsCopies() bool { return s.awaitsCopies() && s.finalMembers()["enabled"] != false }

@@ -194,16 +194,43 @@ func TestADevelopersNewVersionCannotLeaveOutACopy(t *testing.T) {
 	root.apply(0, joinDocuments("{kind: Application, name: Desk}", "{kind: Subscription, spec: {api: v1, application: Desk}}"))
 	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}")
 
-	refused := ann.apply(2, joinDocuments(files, "{kind: Keep, name: Subscription/v2/application/Desk}"))
-	assert.Empty(t, refused.says("Desk", "a Keep document cannot leave out", "delete the copy after the confirmation").writes)
+	withKeep := joinDocuments(files, "{kind: Keep, name: Subscription/v2/application/Desk}")
+	assert.Empty(t, ann.apply(2, withKeep).says(`"Subscription/v2/application/Desk" works only if`, "keyraft subscription delete").writes)
 
+	t.Log("nor can anybody while the version waits")
 	ann.apply(0, files)
+	ann.apply(2, withKeep).says("works only if")
+	nameOwner := strings.NewReplacer("name: v1}", "name: v1, spec: {owner: ann}}", "succeeds: v1", "succeeds: v1, owner: ann")
+	root.apply(2, nameOwner.Replace(withKeep)).says("works only if")
 	root.line(0, "api confirm v2")
 	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v2"))
 
+	t.Log("afterwards, the document is in nobody's way")
 	ann.line(0, "subscription delete v2 --application Desk --yes")
-	ann.apply(0, joinDocuments(files, "{kind: Keep, name: Subscription/v2/application/Desk}"))
+	ann.apply(0, strings.Replace(withKeep, "succeeds: v1", "succeeds: v1, enabled: false", 1), "--yes")
+	ann.apply(0, strings.Replace(withKeep, "succeeds: v1", "succeeds: v1, enabled: true", 1), "--yes")
 	assert.Empty(t, root.listStates("v2"))
+}
+
+func TestAnExportLeavesOutNoCopyThatHasYetToCome(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	ann.line(0, "api create v1")
+	root.line(0, "api confirm v1")
+	root.apply(0, joinDocuments("{kind: Application, name: Thief}",
+		"{kind: Subscription, spec: {api: v1, application: Thief, state: blocked}}"))
+	ann.line(0, "api create waiting --succeeds v1")
+	root.apply(0, "{kind: API, name: disabled, spec: {succeeds: v1, enabled: false}}")
+	const export = "export --kind API,Application,Subscription"
+
+	assert.NotContains(t, root.line(0, export).out, "Keep", "a cluster from these files would lack the block")
+	assert.NotContains(t, root.line(0, export).out, "awaits_subscribers")
+
+	root.line(0, "api confirm waiting")
+	root.line(0, "subscription delete waiting --application Thief --yes")
+	assert.Contains(t, root.line(0, export).out, "Subscription/waiting/application/Thief")
 }
 
 // listStates returns the states of an API's subscriptions, by application.
