@@ -17,18 +17,22 @@ func (p *Plan) planCopiedSubscriptions(ctx context.Context, f *Folder) error {
 			}
 			continue
 		}
+		copies, err := p.listUnwantedCopies(ctx, f, api)
+		if err != nil {
+			return err
+		}
 		isLate, err := p.getsCopiesLater(ctx, api)
 		if err != nil {
 			return err
 		}
 		if isLate {
-			p.refuseKeptCopies(f, api)
+			p.refuseKeptCopies(api, copies)
 		}
 		if isLate || !api.getsCopies() {
 			continue
 		}
 
-		unwanted, err := p.planUnwantedCopies(ctx, f, api)
+		unwanted, err := p.planUnwantedCopies(ctx, api, copies)
 		if err != nil {
 			return err
 		}

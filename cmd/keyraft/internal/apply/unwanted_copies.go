@@ -9,17 +9,24 @@ import (
 	"strings"
 )
 
-// planUnwantedCopies returns the steps that delete what the server will copy to the new version api, although a Keep document names it.
-func (p *Plan) planUnwantedCopies(ctx context.Context, f *Folder, api *Step) (steps []*Step, err error) {
+// listUnwantedCopies returns the subscriptions of a new version that only a Keep document names. One that exists, or that the files
+// describe, is no copy.
+func (p *Plan) listUnwantedCopies(ctx context.Context, f *Folder, api *Step) (copies []target, err error) {
 	for _, t := range f.listKeptAt(api) {
 		own, err := p.readSubscription(ctx, t)
 		if err != nil {
 			return nil, err
 		}
-		if own != nil || p.described[t.identify()] != nil { // it is no copy
-			continue
+		if own == nil && p.described[t.identify()] == nil {
+			copies = append(copies, t)
 		}
+	}
+	return copies, nil
+}
 
+// planUnwantedCopies returns the steps that delete these copies, once the server has given them to the new version api.
+func (p *Plan) planUnwantedCopies(ctx context.Context, api *Step, copies []target) (steps []*Step, err error) {
+	for _, t := range copies {
 		original, isDescribed, err := p.findOriginal(ctx, api, t)
 		if err != nil {
 			return nil, err
@@ -77,8 +84,8 @@ func (p *Plan) deleteCopy(ctx context.Context, s *Step) error {
 }
 
 // refuseKeptCopies is for a version that gets its copies when no run is there to delete them.
-func (p *Plan) refuseKeptCopies(f *Folder, api *Step) {
-	for _, t := range f.listKeptAt(api) {
+func (p *Plan) refuseKeptCopies(api *Step, copies []target) {
+	for _, t := range copies {
 		p.problems.add(api.doc.locate("succeeds"), "succeeds: the Keep document %s works only if an administrator's files bring "+
 			"this version into force; remove that document, and run 'keyraft subscription delete' once the version is confirmed and enabled",
 			formatValue(t.identify().record))
@@ -101,7 +108,7 @@ func (p *Plan) noteStayingCopies(ctx context.Context, f *Folder, api *Step) erro
 			return err
 		}
 		if own != nil {
-			api.addException("%s exists and stays, since Keep leaves out a copy only in the run that creates the version; "+
+			api.addException("%s exists and stays, since Keep leaves out a copy only in the run that first enables the version; "+
 				"if it is unwanted, run 'keyraft subscription delete'", t)
 		}
 	}

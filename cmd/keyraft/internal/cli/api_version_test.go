@@ -202,6 +202,11 @@ func TestADevelopersNewVersionCannotLeaveOutACopy(t *testing.T) {
 	ann.apply(2, withKeep).says("works only if")
 	nameOwner := strings.NewReplacer("name: v1}", "name: v1, spec: {owner: ann}}", "succeeds: v1", "succeeds: v1, owner: ann")
 	root.apply(2, nameOwner.Replace(withKeep)).says("works only if")
+
+	t.Log("a subscription of its own is no copy")
+	root.apply(0, joinDocuments("{kind: Application, name: Till}", "{kind: Subscription, spec: {api: v2, application: Till}}"))
+	root.apply(0, joinDocuments(nameOwner.Replace(files), "{kind: Keep, name: Subscription/v2/application/Till}"))
+	root.line(0, "subscription delete v2 --application Till --yes")
 	root.line(0, "api confirm v2")
 	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v2"))
 
