@@ -329,7 +329,21 @@ func (b *fieldBench) checkExportOfAllChanges() {
 	empty.apply(0, exported, "--yes") // it opens sign-up
 	empty.Expect(201, "POST", "/admin/v1/users", members{"username": "user-other"})
 	empty.apply(0, exported)
+	empty.apply(0, b.enableVersions(exported), "--yes") // a version gets its copies only once it has been enabled, as it was here
+	empty.apply(0, exported, "--yes")
 	assert.Equal(b.t, b.run(0, "export").out, empty.run(0, "export").out)
+}
+
+// enableVersions returns an export in which no API that succeeds another is disabled.
+func (b *fieldBench) enableVersions(exported string) string {
+	var export apply.Export
+	require.NoError(b.t, json.Unmarshal([]byte(exported), &export))
+	for _, document := range export.Documents {
+		if document.Spec["succeeds"] != nil {
+			document.Spec["enabled"] = true
+		}
+	}
+	return apitest.ToJSON(export)
 }
 
 func (b *fieldBench) tryField(kind string, objects []managed, field string, fields map[string]members) {
