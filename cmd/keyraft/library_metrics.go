@@ -6,12 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-metrics"
+	metrics "github.com/hashicorp/go-metrics/compat"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // collectLibraryMetrics returns the metrics of raft, raft-boltdb and memberlist. These libraries share one
-// global sink, so call it once before any of them starts.
+// global sink, so call it once before any of them starts. They reach it through the package compat, which picks one of
+// two implementations by a build tag. A sink that is set in the other one gets nothing.
 func collectLibraryMetrics() (prometheus.Collector, error) {
 	sink := &librarySink{series: map[string]*librarySeries{}}
 	c := metrics.DefaultConfig("")

@@ -1,7 +1,5 @@
 package scim
 
-import "github.com/elimity-com/scim/schema"
-
 // ServiceProviderConfig returns the features of the server at baseURL (RFC 7643 §5).
 func ServiceProviderConfig(baseURL string) Object {
 	supported := Object{"supported": true}
@@ -22,7 +20,7 @@ func ServiceProviderConfig(baseURL string) Object {
 func ResourceTypes(baseURL string) (all []Object) {
 	for _, k := range []*Kind{Users, Groups} {
 		doc := Object{
-			"schemas": []string{corePrefix + "ResourceType"}, "id": k.name, "name": k.name, "endpoint": k.Endpoint, "schema": k.core.ID,
+			"schemas": []string{corePrefix + "ResourceType"}, "id": k.name, "name": k.name, "endpoint": k.Endpoint, "schema": k.core.urn,
 			"meta": Object{"resourceType": "ResourceType", "location": baseURL + "/ResourceTypes/" + k.name},
 		}
 		if k == Users {
@@ -35,25 +33,12 @@ func ResourceTypes(baseURL string) (all []Object) {
 
 // Schemas returns the schemas of the server at baseURL (RFC 7643 §7).
 func Schemas(baseURL string) (all []Object) {
-	for _, s := range []schema.Schema{Users.core, Groups.core, schema.ExtensionEnterpriseUser()} {
-		doc := s.ToMap()
-		doc["meta"] = Object{"resourceType": "Schema", "location": baseURL + "/Schemas/" + s.ID}
-		if s.ID == schema.GroupSchema {
-			forbidNestedGroups(doc["attributes"])
-		}
-		all = append(all, doc)
+	for _, s := range []schema{userSchema, groupSchema, enterpriseSchema} {
+		all = append(all, Object{
+			"schemas": []string{corePrefix + "Schema"}, "id": s.urn, "name": s.name, "description": s.description,
+			"attributes": describe(s.attributes),
+			"meta":       Object{"resourceType": "Schema", "location": baseURL + "/Schemas/" + s.urn},
+		})
 	}
 	return all
-}
-
-func forbidNestedGroups(attributes any) {
-	list, _ := attributes.([]Object)
-	for _, a := range list {
-		for _, name := range []string{"referenceTypes", "canonicalValues"} {
-			if a[name] != nil {
-				a[name] = []string{"User"}
-			}
-		}
-		forbidNestedGroups(a["subAttributes"])
-	}
 }

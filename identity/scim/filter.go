@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/elimity-com/scim/filter"
-	"github.com/elimity-com/scim/schema"
 	parser "github.com/scim2/filter-parser/v2"
 
 	"github.com/keyraft/keyraft/internal/lazyregexp"
@@ -64,8 +62,7 @@ func (k *Kind) parseFilter(text string) (*condition, error) {
 
 var errFilterSyntax = invalidFilter.With("the filter is malformed; write an attribute, an operator and a JSON value, as in RFC 7644 section 3.4.2.2")
 
-// compile returns the condition for an expression over the sub-attributes of a. The library compares the values. We walk
-// the resource ourselves, because it does not look into lists or extensions.
+// compile returns the condition for an expression over the sub-attributes of a.
 func (a *attribute) compile(e parser.Expression) (*condition, error) {
 	switch e := e.(type) {
 	case *parser.LogicalExpression:
@@ -153,23 +150,15 @@ func (a *attribute) compileComparison(e *parser.AttributeExpression) (*condition
 		return nil, errFilterSyntax
 	}
 	wanted, err = leaf.normalizeOne(wanted)
-	comparison := filter.NewFilterValidator(
-		&parser.AttributeExpression{AttributePath: parser.AttributePath{AttributeName: leaf.name}, Operator: e.Operator, CompareValue: wanted},
-		schema.Schema{Attributes: schema.Attributes{leaf.CoreAttribute}},
-	)
-	if err != nil || wanted == nil || comparison.Validate() != nil {
+	passes := leaf.comparison(e.Operator, wanted)
+	if err != nil || wanted == nil || passes == nil {
 		return nil, invalidFilter.Withf("the operator or the value does not fit the type of %s; see /Schemas", leaf.name)
 	}
 
-	c := anyValueOf(chain, func(value any) bool {
-		if leaf.MultiValued() {
-			value = []any{value}
-		}
-		return comparison.PassesFilter(Object{leaf.name: value}) == nil
-	})
+	c := anyValueOf(chain, passes)
 	if e.Operator == parser.EQ {
 		c.equals[pathOf(chain)] = wanted
-		if a.name == "members" { // a PATCH may ask this for every pair of operation and member, and the library is slow to say no
+		if a.name == "members" { // a PATCH may ask this for every pair of operation and member, so it must not allocate
 			c.matches = func(member Object) bool { return strings.EqualFold(textOf(member[leaf.name]), textOf(wanted)) }
 		}
 	}

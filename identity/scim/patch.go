@@ -93,7 +93,7 @@ func (k *Kind) parseOperation(operation Object) ([]change, error) {
 		return nil, invalidPath.With("path must be a text")
 	case op != opRemove && !hasValue: // null unassigns
 		return nil, invalidValue.With("add and replace need a value")
-	case path != "" && !strings.EqualFold(path, k.core.ID):
+	case path != "" && !strings.EqualFold(path, k.core.urn):
 		return []change{{op, path, value}}, nil
 	}
 
@@ -156,7 +156,7 @@ func (op verb) applyAt(parent *attribute, doc Object, path string, value any) er
 		return err
 	case chain[0].isReadOnly():
 		return mutability.Withf("%s is read-only", pathOf(chain))
-	case op == opRemove && chain[0].Required(), clears && chain[0].name == "password":
+	case op == opRemove && chain[0].required, clears && chain[0].name == "password":
 		return mutability.Withf("%s cannot be removed; replace it instead", chain[0].name)
 	case op != opRemove && chain[0].name == "active" && chain[0].undoVendorForm(value) == nil: // it may be meant as a deactivation
 		return errActive
@@ -202,7 +202,7 @@ func (a *attribute) parsePath(text string) (chain []*attribute, where *condition
 }
 
 // takesFilter reports whether a path may have a filter after a. Entra removes a manager at manager[value eq "ID"].
-func (a *attribute) takesFilter() bool { return a.MultiValued() || a.name == "manager" }
+func (a *attribute) takesFilter() bool { return a.multiValued || a.name == "manager" }
 
 func (op verb) apply(doc Object, chain []*attribute, where *condition, value any) (err error) {
 	a, rest := chain[0], chain[1:]
@@ -211,9 +211,9 @@ func (op verb) apply(doc Object, chain []*attribute, where *condition, value any
 	passedOver := where != nil && a.takesFilter() && !where.matches(inner)
 
 	switch {
-	case a.MultiValued() && (where != nil || len(rest) > 0):
+	case a.multiValued && (where != nil || len(rest) > 0):
 		value, err = op.applyToItems(a, listOf(doc[a.name]), rest, where, value)
-	case a.MultiValued():
+	case a.multiValued:
 		valid, _ := a.normalize(value)
 		if value, err = op.applyToList(a, listOf(doc[a.name]), value); err != nil && valid != nil {
 			assign(doc, a.name, value) // the valid members decide who is removed all the same

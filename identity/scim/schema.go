@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
-
-	"github.com/elimity-com/scim/schema"
 )
 
 const (
@@ -28,37 +26,22 @@ type Kind struct {
 
 	name     string
 	required string
-	core     schema.Schema
+	core     schema
 	root     *attribute
 }
 
 // The resource types.
 var (
-	Users  = newKind("User", "userName", schema.CoreUserSchema(), schema.ExtensionEnterpriseUser())
-	Groups = newKind("Group", "displayName", schema.CoreGroupSchema())
+	Users  = newKind("userName", userSchema, enterpriseSchema)
+	Groups = newKind("displayName", groupSchema)
 )
 
-// attribute is a node of a schema. The resource and its extension count as complex attributes, as they are in JSON.
-type attribute struct {
-	schema.CoreAttribute
-	name     string
-	children []*attribute
-}
-
-func newKind(name, required string, core schema.Schema, extensions ...schema.Schema) *Kind {
-	common := append(schema.CommonAttributes(), schema.SchemasAttributes().WithMutability(schema.AttributeMutabilityReadOnly()))
-	root := &attribute{name: name, children: attributesOf(append(common, core.Attributes...))}
+func newKind(required string, core schema, extensions ...schema) *Kind {
+	root := complexOf(core.name, core.description, slices.Concat(commonAttributes, core.attributes)...)
 	for _, e := range extensions {
-		root.children = append(root.children, &attribute{name: e.ID, children: attributesOf(e.Attributes)})
+		root.children = append(root.children, complexOf(e.urn, e.description, e.attributes...))
 	}
-	return &Kind{Endpoint: "/" + name + "s", name: name, required: required, core: core, root: root}
-}
-
-func attributesOf(all schema.Attributes) (nodes []*attribute) {
-	for _, a := range all {
-		nodes = append(nodes, &attribute{a, a.Name(), attributesOf(a.SubAttributes())})
-	}
-	return nodes
+	return &Kind{Endpoint: "/" + core.name + "s", name: core.name, required: required, core: core, root: root}
 }
 
 // child returns the sub-attribute with this name in any letter case, or nil.
@@ -71,7 +54,7 @@ func (a *attribute) child(name string) *attribute {
 	return nil
 }
 
-func (a *attribute) isReadOnly() bool { return a.Mutability() == "readOnly" }
+func (a *attribute) isReadOnly() bool { return a.mutability == readOnly }
 
 // trimURN returns a path in lower case, without the URN of the core schema.
 func (a *attribute) trimURN(path string) string {
@@ -112,7 +95,7 @@ func (a *attribute) normalize(value any) (any, error) {
 	if a.name == "members" {
 		return a.normalizeMembers(value)
 	}
-	if !a.MultiValued() {
+	if !a.multiValued {
 		return a.normalizeOne(value)
 	}
 	var items []any
@@ -156,11 +139,10 @@ func (a *attribute) normalizeOne(value any) (any, error) {
 	}
 
 	if a.children == nil {
-		checked, fault := a.ValidateSingular(value)
-		if fault != nil {
-			return nil, invalidValue.Withf("%s needs a value of the type %s", a.name, a.AttributeType())
+		if !a.accepts(value) {
+			return nil, invalidValue.Withf("%s needs a value of the type %s", a.name, a.dataType)
 		}
-		return checked, nil
+		return value, nil
 	}
 
 	sent, ok := value.(Object)
@@ -191,7 +173,7 @@ func (a *attribute) normalizeOne(value any) (any, error) {
 // manager as a bare ID, and older jobs every value as [{"value": …}]. Templates, such as OneLogin's, leave "" for what a
 // person lacks, and numbers where texts belong.
 func (a *attribute) undoVendorForm(value any) any {
-	isSimple, isBoolean := a.children == nil, a.AttributeType() == "boolean"
+	isSimple, isBoolean := a.children == nil, a.dataType == typeBoolean
 	switch v := value.(type) {
 	case []any:
 		if len(v) == 1 {
@@ -206,7 +188,7 @@ func (a *attribute) undoVendorForm(value any) any {
 			return a.undoVendorForm(strconv.FormatInt(int64(v), 10))
 		}
 	case string:
-		isText := isSimple && a.AttributeType() == "string" && a.name != "password"
+		isText := isSimple && a.dataType == typeString && a.name != "password"
 		switch truth, err := strconv.ParseBool(strings.ToLower(v)); {
 		case v == "" && !isText:
 			return nil
@@ -235,8 +217,8 @@ func (k *Kind) parseResource(body Object) (doc Object, err error) {
 	names := func(prefix string) bool {
 		return slices.ContainsFunc(schemas, func(s any) bool { return strings.HasPrefix(strings.ToLower(textOf(s)), strings.ToLower(prefix)) })
 	}
-	if !names(k.core.ID) && (names(corePrefix) || names(messagePrefix)) {
-		return nil, invalidSyntax.Withf("schemas must list %s", k.core.ID)
+	if !names(k.core.urn) && (names(corePrefix) || names(messagePrefix)) {
+		return nil, invalidSyntax.Withf("schemas must list %s", k.core.urn)
 	}
 	if body, err = k.flatten(body); err != nil {
 		return nil, err
@@ -257,7 +239,7 @@ func (k *Kind) findLossOfAccess(body, doc Object) edit {
 	if k == Groups && doc != nil {
 		return keepOnly(doc["members"])
 	}
-	for _, attributes := range []Object{body, objectOf(memberOf(body, k.core.ID))} {
+	for _, attributes := range []Object{body, objectOf(memberOf(body, k.core.urn))} {
 		for name, value := range attributes {
 			if k.root.isActive(name) && k.root.child("active").undoVendorForm(value) == false {
 				return deactivate
@@ -295,8 +277,8 @@ var (
 // flatten returns the attributes of a resource, some of which may stand below the core schema's URN as if it were an extension.
 func (k *Kind) flatten(sent Object) (Object, error) {
 	flat := maps.Clone(sent)
-	maps.DeleteFunc(flat, func(name string, _ any) bool { return strings.EqualFold(name, k.core.ID) })
-	for name, value := range objectOf(memberOf(sent, k.core.ID)) {
+	maps.DeleteFunc(flat, func(name string, _ any) bool { return strings.EqualFold(name, k.core.urn) })
+	for name, value := range objectOf(memberOf(sent, k.core.urn)) {
 		if _, exists := flat[name]; exists {
 			return nil, invalidSyntax.Withf("%.100s is given twice", name)
 		}

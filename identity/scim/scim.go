@@ -315,7 +315,7 @@ func (r *Request) locationOf(k *Kind, id string) string { return r.BaseURL + k.E
 // addMeta adds the attributes that the server sets. Times are Unix milliseconds.
 func (r *Request) addMeta(k *Kind, doc Object, id string, created, updated int64, generation uint64) Object {
 	format := func(t int64) string { return time.UnixMilli(t).UTC().Format(time.RFC3339Nano) }
-	schemas := []any{k.core.ID}
+	schemas := []any{k.core.urn}
 	if doc[enterpriseURN] != nil {
 		schemas = append(schemas, enterpriseURN)
 	}

@@ -350,7 +350,8 @@ func TestGatewayLinksLittle(t *testing.T) {
 			for _, heavy := range []string{
 				"github.com/cockroachdb/pebble", "github.com/hashicorp/raft", "go.etcd.io/bbolt",
 				"github.com/valyala/fasthttp", "google.golang.org/grpc", "github.com/envoyproxy",
-				"github.com/hashicorp/memberlist", "github.com/hashicorp/go-metrics", "github.com/miekg/dns", "go.opentelemetry.io",
+				"github.com/hashicorp/memberlist", "github.com/hashicorp/go-metrics", "github.com/armon/go-metrics",
+				"github.com/miekg/dns", "go.opentelemetry.io",
 			} {
 				assert.False(t, strings.HasPrefix(dep, heavy), "%s links %s", pkg, dep)
 			}
