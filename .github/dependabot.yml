@@ -7,6 +7,12 @@ updates:
     schedule: {interval: weekly}
     groups:
       go: {update-types: [minor, patch]}
+    # These four go up only together (CONTRIBUTING.md, rule 10).
+    ignore:
+      - {dependency-name: github.com/hashicorp/raft, versions: ['>= 1.8.0']}
+      - {dependency-name: github.com/hashicorp/raft-boltdb/v2, versions: ['>= 2.4.0']}
+      - {dependency-name: github.com/hashicorp/memberlist, versions: ['>= 0.7.0']}
+      - {dependency-name: github.com/hashicorp/go-metrics, versions: ['>= 0.7.0']}
 
   # The built portal is committed, so run "make portal" on these pull requests.
   - package-ecosystem: npm
