@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger returns a logger that forwards raft's log messages to slog.
@@ -79,6 +80,9 @@ func (s sink) Accept(name string, level hclog.Level, msg string, args ...any) {
 		}
 		if err, ok := a.(error); ok && errors.Is(err, net.ErrClosed) {
 			at = slog.LevelDebug // a stream that this node closed itself
+		}
+		if err, ok := a.(error); ok && errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			at = slog.LevelDebug // no failure, though raft v1.7.2 logs it as one
 		}
 	}
 	s.to.Log(context.Background(), at, name+": "+msg, args...)

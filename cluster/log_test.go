@@ -1,8 +1,14 @@
 package cluster
 
 import (
+	"io"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/assert"
 )
 
 // TestARepeatedErrorIsLoggedOnceAMinute checks that an error that repeats five times a second does not flood
@@ -30,4 +36,16 @@ func TestARepeatedErrorIsLoggedOnceAMinute(t *testing.T) {
 			t.Errorf("%s %q at %s: told %v", step.what, step.text, at.Sub(time.Unix(1e9, 0)), got)
 		}
 	}
+}
+
+func TestNothingNewToSnapshotIsNoError(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	log := raftLogger(slog.New(slog.NewTextHandler(&out, nil)))
+
+	log.Error("failed to take snapshot", "error", raft.ErrNothingNewToSnapshot)
+	assert.Empty(t, out.String())
+
+	log.Error("failed to take snapshot", "error", io.ErrShortWrite)
+	assert.Contains(t, out.String(), "level=ERROR")
 }

@@ -17,9 +17,6 @@
 // entries after it installs a snapshot, and FirstIndex is reliable at startup. After a crash, the next
 // append completes that deletion.
 //
-// RestoreCommittedLogs is not supported. raft-boltdb does not store the commit index atomically with the
-// entries, and a node contacts the leader before serving anyway.
-//
 // All types are safe for concurrent use.
 package logstore
 

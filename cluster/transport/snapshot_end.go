@@ -13,7 +13,7 @@ func (t *RaftTransport) Attach(r *raft.Raft) { t.raft.Store(r) }
 // matchSnapshotEnd performs the consistency check of an append (Raft paper, §5.3 and §7) if the previous entry
 // is the last entry of this node's snapshot. It then clears the previous index, so that raft skips its own check.
 //
-// Raft v1.8.0 looks for that entry only in the log, unless the log is empty. A follower whose log begins with
+// Raft v1.7.2 looks for that entry only in the log, unless the log is empty. A follower whose log begins with
 // an uncommitted entry just after its snapshot would therefore refuse every append.
 func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
@@ -34,7 +34,7 @@ func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 // skipKnownSnapshot accepts a snapshot without installing it if the log has its last entry (Raft paper, figure 13, step 6). It reports
 // whether it has answered.
 //
-// Raft v1.8.0 would delete the later entries too, which this node has acknowledged. Its leader sends such a snapshot to a member that
+// Raft v1.7.2 would delete the later entries too, which this node has acknowledged. Its leader sends such a snapshot to a member that
 // was removed and has joined again, because it still retries the replication to the removed one.
 func (t *RaftTransport) skipKnownSnapshot(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -76,7 +78,28 @@ func (s *librarySink) AddSample(key []string, v float32) { s.AddSampleWithLabels
 
 // AddSampleWithLabels records the observation v in the summary with the given key and labels.
 func (s *librarySink) AddSampleWithLabels(key []string, v float32, labels []metrics.Label) {
+	if slices.Equal(key, voteKey) && isInPreVote() {
+		key = preVoteKey
+	}
 	s.findOrCreate(prometheus.UntypedValue, key, labels).set(float64(v), true)
+}
+
+var (
+	voteKey    = []string{"raft", "rpc", "requestVote"}
+	preVoteKey = []string{"raft", "rpc", "requestPreVote"}
+)
+
+// isInPreVote reports whether raft's handler of pre-votes is among the callers. Raft v1.7.2 reports them under the name of votes
+// (hashicorp/raft #665), which would show elections that never took place.
+func isInPreVote() bool {
+	var callers [16]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for {
+		frame, more := frames.Next()
+		if isHandler := strings.HasSuffix(frame.Function, "/raft.(*Raft).requestPreVote"); isHandler || !more {
+			return isHandler
+		}
+	}
 }
 
 // findOrCreate returns the series for the metric name and labels, creating it if needed.
