@@ -42,7 +42,7 @@ func goldenCases() []goldenCase {
 	elsewhere.Id, elsewhere.Issuer = "another id", "https://elsewhere.example"
 
 	return []goldenCase{
-		{name: "bootstrap", make: bootstrap()},
+		{name: "bootstrap", make: bootstrapAtLevel(1)},
 		{name: "term_start", after: "bootstrap", make: &command.TermStart{Node: "n1", Term: 3, Clock: t0, FeatureLevel: 1}},
 		{
 			name: "clock_advance", after: "bootstrap", make: &command.ClockAdvance{
@@ -684,6 +684,9 @@ func TestGolden(t *testing.T) {
 			assert.Equal(t, string(want), got, "state after replay: %s", want)
 		})
 	}
+
+	t.Run("entries of level 1 at level 2", checkEarlierEntriesAtLevel2)
+	checkGoldenLogs(t, "level2", level2Logs())
 }
 
 // TestEveryKindHasItsGoldenPair checks that every command kind and version has a pair of golden files, and

@@ -237,7 +237,9 @@ func entry(h command.Header, envelopes ...[]byte) []byte {
 	return out
 }
 
-func bootstrap() *command.Bootstrap {
+func bootstrap() *command.Bootstrap { return bootstrapAtLevel(1) }
+
+func bootstrapAtLevel(level uint32) *command.Bootstrap {
 	return &command.Bootstrap{
 		Cluster: &state.Cluster{Id: "c1", Generation: 1, SealCheck: []byte("check"), CreatedAt: t0, Issuer: "https://sts.example"},
 		Tenant: &state.Tenant{
@@ -247,8 +249,8 @@ func bootstrap() *command.Bootstrap {
 			{Name: "ca", Version: 1, Sealed: []byte("ca key"), PublicPart: []byte("ca cert"), Status: "active"},
 			{Name: "hash", Version: 1, Sealed: []byte("hash key"), Status: "active"},
 		},
-		Node:       &state.Node{Id: "n1", ClusterAddr: "127.0.0.1:7401", PublicKey: digest("n1 key"), JoinedAt: t0, FeatureLevel: 1},
-		AdminToken: digest("admin"), FeatureLevel: 1,
+		Node:       &state.Node{Id: "n1", ClusterAddr: "127.0.0.1:7401", PublicKey: digest("n1 key"), JoinedAt: t0, FeatureLevel: level},
+		AdminToken: digest("admin"), FeatureLevel: level,
 	}
 }
 
@@ -295,8 +297,11 @@ func dumpRow(k, v []byte) (string, error) {
 		return "", fmt.Errorf("table %#x is unknown", k[0])
 	}
 
-	line, rest := l.Name, k[1:]
-	for part := range strings.FieldsFuncSeq(l.Key, func(r rune) bool { return r == '|' }) {
+	line, rest, parts := l.Name, k[1:], l.Key
+	if l.Name == "audience rule" && bytes.Contains(k, storage.AppendString(nil, "open audience")) {
+		parts += "|name" // these rules have an API's audiences between its scope and its name
+	}
+	for part := range strings.FieldsFuncSeq(parts, func(r rune) bool { return r == '|' }) {
 		var s string
 		ok := true
 		switch _, format, _ := strings.Cut(part, ":"); format {
