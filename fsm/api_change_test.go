@@ -162,7 +162,7 @@ func TestADeletedAPIKeepsItsNameUntilTheLastBatch(t *testing.T) {
 
 	log, err := n.View().OpenLog()
 	require.NoError(t, err)
-	assert.Nil(t, recordOnly(log.API("default", "popular")), "what gateways get")
+	assert.True(t, recordOnly(log.API("default", "popular")).GetDisabled(), "what gateways get")
 	log.Close()
 
 	assert.False(t, n.View().HasAPIWith("default", "shop"), "it decides nothing any more")
@@ -176,6 +176,18 @@ func TestADeletedAPIKeepsItsNameUntilTheLastBatch(t *testing.T) {
 	assert.Nil(t, n.storedAPI("popular"))
 	n.must(&command.PutAPI{Api: apiWithAudience("popular", "shop")})
 	assert.Empty(t, n.countStates("popular"), "the next API of its name")
+}
+
+func TestAtLevel1GatewaysLoseADeletedAPIBeforeTheLastBatch(t *testing.T) {
+	t.Parallel()
+	n := newNodeAtLevel(t, 1).addPopularAPI()
+	n.must(deletePopular())
+	require.True(t, n.hasBatchesLeft())
+
+	log, err := n.View().OpenLog()
+	require.NoError(t, err)
+	defer log.Close()
+	assert.Nil(t, recordOnly(log.API("default", "popular")))
 }
 
 func TestAnUndeletedAPIServesOnlyWithAllItsSubscriptionsAndBlocks(t *testing.T) {

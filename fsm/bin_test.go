@@ -125,7 +125,6 @@ func TestAClientThatHasRegisteredItselfIsDeletedAtOnce(t *testing.T) {
 func TestGatewaysLoseADeletedAPIWhenItExpires(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
 	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "pay", Context: "/pay"}})
 	published := func() *state.API {
 		log := must(n.View().OpenLog())
@@ -143,4 +142,23 @@ func TestGatewaysLoseADeletedAPIWhenItExpires(t *testing.T) {
 	n.must(&command.Expire{UpTo: later, Limit: 100})
 	assert.Nil(t, published())
 	assert.Greater(t, n.View().Revocation("default", "", eventAPI, "pay", 0).Seq, deletion.Seq)
+}
+
+func TestARestoreReturnsAPurgedEntryBesideItsNamesake(t *testing.T) {
+	t.Parallel()
+	for level, want := range map[uint32]int{command.Level: 2, 1: 1} {
+		n := newNodeAtLevel(t, level)
+		createAndDelete := func() {
+			n.now += 1000
+			n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
+			n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"})
+		}
+		createAndDelete()
+		backup, first := n.snapshot(), n.binEntry("default", state.BinKeyManager, "okta")
+		n.must(&command.Purge{Tenant: "default", RecordKind: state.BinKeyManager, Id: "okta", Expect: first.GetGeneration()})
+		createAndDelete()
+
+		n.restoreWith(t, backup, nil)
+		assert.Len(t, must(n.View().BinEntries("default", state.BinKeyManager, "okta")), want, "at level %d", level)
+	}
 }

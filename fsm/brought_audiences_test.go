@@ -12,7 +12,7 @@ import (
 
 func TestAPIsFromBeforeLevel2BringTheirAudiences(t *testing.T) {
 	t.Parallel()
-	n := newBootedNode(t)
+	n := newNodeAtLevel(t, 1)
 	put := func(name string, scopes []string, audience ...string) {
 		n.must(&command.PutAPI{Api: &state.API{
 			Tenant: "default", Name: name, Subscription: state.Open, EveryKeyManager: true, Scopes: scopes, Audience: audience,

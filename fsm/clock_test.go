@@ -83,7 +83,7 @@ func TestTheFirstEntryMaySetAnyTime(t *testing.T) {
 
 func TestFeatureLevelNeverFalls(t *testing.T) {
 	t.Parallel()
-	n := newBootedNode(t)
+	n := newNodeAtLevel(t, 1)
 	n.must(&command.SetFeatureLevel{Level: command.Level})
 	n.mustReject(&command.SetFeatureLevel{Level: command.Level - 1}, command.Invalid)
 	assert.EqualValues(t, command.Level, n.View().Counters().Level)

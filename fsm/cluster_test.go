@@ -35,7 +35,7 @@ func TestBootstrapSucceedsOnlyOnce(t *testing.T) {
 
 	v := n.View()
 	assert.EqualValues(t, 1, v.Epoch())
-	assert.EqualValues(t, 1, v.Counters().Level)
+	assert.EqualValues(t, command.Level, v.Counters().Level)
 	a := n.View().AdminToken(digest32("admin"))
 	require.NotNil(t, a, "no admin token")
 	assert.Equal(t, "bootstrap", a.GetId(), "no admin token")

@@ -43,8 +43,9 @@ func recordCalls(after, last uint64, changes ...*state.CountChange) *command.Rec
 	}
 }
 
-func newMeteredNode(t *testing.T) *testNode {
-	n := newBootedNode(t)
+func newMeteredNode(t *testing.T) *testNode { return newBootedNode(t).addMeteredAPI() }
+
+func (n *testNode) addMeteredAPI() *testNode {
 	app := testApplication("a1")
 	app.Name = "The \"Shop\"\\\n"
 	n.must(&command.PutApplication{Application: app})
@@ -239,7 +240,7 @@ func TestAtLevel1UsageLastsAsLongAsItsAPICanComeBack(t *testing.T) {
 			purge(n)
 		}, 5},
 	} {
-		n := newMeteredNode(t)
+		n := newNodeAtLevel(t, 1).addMeteredAPI()
 		n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 		remove(n, false)
 		n.must(recordCalls(1, 2, callsAt(t0/1000, 7))) // nothing is counted for a deleted API

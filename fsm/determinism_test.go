@@ -576,8 +576,19 @@ func (d commandGen) entry(t testing.TB, epoch uint64) []byte {
 }
 
 // bootstrapEntry returns the entry that bootstraps a test cluster.
-func bootstrapEntry(t testing.TB) []byte {
-	return entry(command.Header{Stamp: t0}, mustEncode(t, bootstrap(), key("boot"), [8]byte{}, false))
+func bootstrapEntry(t testing.TB) []byte { return bootstrapEntryAtLevel(t, command.Level) }
+
+func bootstrapEntryAtLevel(t testing.TB, level uint32) []byte {
+	return entry(command.Header{Stamp: t0}, mustEncode(t, bootstrapAtLevel(level), key("boot"), [8]byte{}, false))
+}
+
+// checkFromEachLevel checks a property of logs that begin at the newest level, and of older ones, which may rise on the way.
+func checkFromEachLevel(t *testing.T, property func(rt *rapid.T, first []byte)) {
+	for level := uint32(1); level <= command.Level; level++ {
+		t.Run(fmt.Sprint("from level ", level), func(t *testing.T) {
+			rapid.Check(t, func(rt *rapid.T) { property(rt, bootstrapEntryAtLevel(t, level)) })
+		})
+	}
 }
 
 // newMemoryNode opens a node whose store is in memory; only CURRENT is on disk.
@@ -597,10 +608,10 @@ func newMemoryNode(rt *rapid.T, t testing.TB) *testNode {
 // epoch must never decrease (I5). A third node restored from a snapshot must be identical.
 func TestEqualEntriesGiveEqualStates(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(rt *rapid.T) {
+	checkFromEachLevel(t, func(rt *rapid.T, first []byte) {
 		a, b := newMemoryNode(rt, t), newMemoryNode(rt, t)
-		a.applyRaw(bootstrapEntry(t))
-		b.applyRaw(bootstrapEntry(t))
+		a.applyRaw(first)
+		b.applyRaw(first)
 
 		for range rapid.IntRange(1, 12).Draw(rt, "entries") {
 			before := a.View()
@@ -658,9 +669,9 @@ func checkKeys(rt *rapid.T, v *state.View) {
 // The final state must match a node that never crashed.
 func TestReplayAfterACrashGivesTheSameState(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(rt *rapid.T) {
+	checkFromEachLevel(t, func(rt *rapid.T, first []byte) {
 		steady, falling := newMemoryNode(rt, t), newMemoryNode(rt, t)
-		log := [][]byte{bootstrapEntry(t)}
+		log := [][]byte{first}
 		steady.applyRaw(log[0])
 		falling.applyRaw(log[0])
 

@@ -273,24 +273,59 @@ func TestCommandsReadNoMoreInALargerTenant(t *testing.T) {
 	}
 }
 
+// newNodeWithRoleHolders returns a node with two parts of a tenant, and so many further users with the first part's role.
+func newNodeWithRoleHolders(t *testing.T, level uint32, holders int) *testNode {
+	const p = tenantPart(0)
+	n := newEmptyNode(t)
+	n.must(bootstrapAtLevel(level))
+	n.addParts(2)
+	var users []command.Command
+	for i := range holders {
+		users = append(users, &command.PutUser{User: p.user(fmt.Sprint(i), p.names("clerk"), nil)})
+	}
+	n.do(users...)
+	return n
+}
+
+func TestADeletedRoleEndsItsHoldersTokensInAndBehindTheFirstBatch(t *testing.T) {
+	t.Parallel()
+	const p = tenantPart(0)
+	n := newNodeWithRoleHolders(t, command.Level, holdersPerBatch+1)
+	head := n.View().Head()
+	n.must(actsOnFirstPart()["delete a role"])
+
+	isRevoked := func(marker string) bool {
+		_, ok := n.View().IsRevoked("default", "", state.MarkerKind, marker, head, 0)
+		return ok
+	}
+	lost := state.NeedOfScope(p.name("read"))
+	for i := range holdersPerBatch + 1 {
+		assert.True(t, isRevoked(lost.MarkerOf(p.name(fmt.Sprint(i)))), "those of holder %d", i)
+	}
+	assert.True(t, isRevoked(lost.MarkerOf(p.name("member"))), "those of a member of a group with the role")
+	assert.True(t, isRevoked(lost.MarkerOf(p.name("key"))), "those of an application whose owner has lost it")
+	assert.False(t, isRevoked(state.RolesMarker), "those that rest on any role")
+}
+
 func TestOneRevocationReplacesThoseOfManyRoleHolders(t *testing.T) {
 	t.Parallel()
 	const p = tenantPart(0)
 	acts := actsOnFirstPart()
-	for name, wantsRolesMarker := range map[string]bool{"narrow a scope": false, "delete a role": true} {
-		t.Run(name, func(t *testing.T) {
-			n := newEmptyNode(t)
-			n.must(bootstrap())
-			n.addParts(2)
-			var users []command.Command
-			for i := range maxRoleHolders {
-				users = append(users, &command.PutUser{User: p.user(fmt.Sprint(i), p.names("clerk"), nil)})
-			}
-			n.do(users...)
-
+	for _, c := range []struct {
+		act     string
+		level   uint32
+		holders int
+	}{
+		{"narrow a scope", command.Level, maxRoleHolders},
+		{"delete a role", command.Level, holdersPerBatch + maxRoleHolders}, // the first batch loses the role before the others are counted
+		{"delete a role", 1, maxRoleHolders},
+	} {
+		t.Run(fmt.Sprint(c.act, " at level ", c.level), func(t *testing.T) {
+			n := newNodeWithRoleHolders(t, c.level, c.holders)
 			head := n.View().Head()
-			n.must(acts[name])
+			n.must(acts[c.act])
 
+			wantsRolesMarker := c.act == "delete a role"
 			isRevoked := func(marker string) bool {
 				_, ok := n.View().IsRevoked("default", "", state.MarkerKind, marker, head, 0)
 				return ok

@@ -20,7 +20,6 @@ func memberID(i int) string { return fmt.Sprintf("u%04d", i) }
 // newNodeWithLargeGroup returns a node with the group sales of the source hr, and the group's generation.
 func newNodeWithLargeGroup(t *testing.T) (*testNode, uint64) {
 	n := newBootedNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
 	return n, n.addLargeGroup()
 }
 
@@ -150,7 +149,7 @@ func TestAUserInTheBinKeepsAGroupWhoseNameWasFreedBefore(t *testing.T) {
 		return &command.PutGroup{Group: &state.Group{Tenant: "default", Name: "sales"}}
 	}
 	for _, c := range []command.Command{
-		&command.SetFeatureLevel{Level: 2}, create(), &command.DeleteGroup{Tenant: "default", Name: "sales"}, create(),
+		create(), &command.DeleteGroup{Tenant: "default", Name: "sales"}, create(),
 		&command.PutUser{User: user}, &command.DeleteUser{Tenant: "default", Id: "u"},
 	} {
 		n.now += 2000

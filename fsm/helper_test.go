@@ -111,8 +111,14 @@ func newDiskNode(t testing.TB) *testNode {
 // newBootedNode returns a bootstrapped node with the tenant "default" and the client "app".
 func newBootedNode(t testing.TB) *testNode {
 	t.Helper()
+	return newNodeAtLevel(t, command.Level)
+}
+
+// newNodeAtLevel is newBootedNode for a test of how an older log replays, or of the rise from its level.
+func newNodeAtLevel(t testing.TB, level uint32) *testNode {
+	t.Helper()
 	n := newEmptyNode(t)
-	n.must(bootstrap())
+	n.must(bootstrapAtLevel(level))
 	n.must(&command.PutClient{Client: client("app")})
 	return n
 }
@@ -237,7 +243,8 @@ func entry(h command.Header, envelopes ...[]byte) []byte {
 	return out
 }
 
-func bootstrap() *command.Bootstrap { return bootstrapAtLevel(1) }
+// bootstrap starts a cluster at the newest level. Only a test of a replay or of a rise names an older one.
+func bootstrap() *command.Bootstrap { return bootstrapAtLevel(command.Level) }
 
 func bootstrapAtLevel(level uint32) *command.Bootstrap {
 	return &command.Bootstrap{

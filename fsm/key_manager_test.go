@@ -152,14 +152,18 @@ func TestKeyManagerChangesReachGatewaysOnce(t *testing.T) {
 // longer is below the log's floor and must reload. Recreated records must remain.
 func TestDeletionEventsLastAWeek(t *testing.T) {
 	t.Parallel()
-	n := newBootedNode(t)
+	t.Run("a purge", func(t *testing.T) { checkDeletionEventsLastAWeek(t, newBootedNode(t), true) })
+	t.Run("any deletion at level 1", func(t *testing.T) { checkDeletionEventsLastAWeek(t, newNodeAtLevel(t, 1), false) })
+}
+
+func checkDeletionEventsLastAWeek(t *testing.T, n *testNode, purge bool) {
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
 	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutAPI{Api: api("orders", "okta", m.GetId())})
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})
 
 	for _, name := range []string{"orders", "again"} {
-		n.must(&command.DeleteAPI{Tenant: "default", Name: name})
+		n.must(&command.DeleteAPI{Tenant: "default", Name: name, Purge: purge})
 	}
 	deletionSeq := n.View().Head()
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})

@@ -45,8 +45,6 @@ func (n *testNode) passSeconds(seconds int64) {
 func TestALeakEndsTheTokensOfEveryReplacedSecret(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
-	n.passDays(1)
 	end := &command.EndLeakedSecrets{Tenant: "default", ClientId: "job"}
 
 	var ids []string
@@ -76,7 +74,7 @@ func TestALeakEndsTheTokensOfEveryReplacedSecret(t *testing.T) {
 func TestALeakEndsTokensThatNameNoSecret(t *testing.T) {
 	t.Parallel()
 	for name, rotatesFirst := range map[string]bool{"a rotation before the upgrade": true, "a rotation after it": false} {
-		n := newBootedNode(t)
+		n := newNodeAtLevel(t, 1)
 		current := state.NewSecretID([6]byte{})
 		n.putSecrets("8letters")
 		refreshToken := n.tokenOfJob("ann")

@@ -14,7 +14,7 @@ import (
 
 func TestAnAPIThatNamesNobodyIsOpenOnlyToTheKeyManagersOfLevel1(t *testing.T) {
 	t.Parallel()
-	n := newBootedNode(t)
+	n := newNodeAtLevel(t, 1)
 	put := func(name string, expect uint64) {
 		m := &state.KeyManager{Tenant: "default", Name: name, Type: "oidc", Issuer: "https://" + name + ".example"}
 		n.must(&command.PutKeyManager{KeyManager: m, Expect: expect})
@@ -38,7 +38,7 @@ func TestAnAPIThatNamesNobodyIsOpenOnlyToTheKeyManagersOfLevel1(t *testing.T) {
 
 func TestAnApplicationIsMarkedWhileItsOwnerIsAPartner(t *testing.T) {
 	t.Parallel()
-	n := newBootedNode(t)
+	n := newNodeAtLevel(t, 1)
 	user, app := testUser("u1", "alice"), testApplication("a1")
 	user.Groups = []string{"globex"}
 	app.Groups = user.GetGroups()

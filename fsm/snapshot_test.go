@@ -170,7 +170,6 @@ func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	n := newFilledNode(t)
 	n.addPopularAPI().must(deletePopular()) // the filled node has no change under way, which would refuse restores
 	n.must(n.fillAuditBlock(t, "default"))
-	n.must(&command.SetFeatureLevel{Level: command.Level})
 	n.must(&command.PutOwnership{Ownership: ownership("Role/counted")})
 	n.must(scimGroup("sales", "trade", n.addLargeGroup()))
 	_, seen := blockBoundaries(t, n.snapshot())
@@ -193,7 +192,8 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	stream := a.snapshot()
 	h, rows, err := InspectSnapshot(bytes.NewReader(stream))
 	want := (Header{
-		Cluster: "c1", Generation: 1, Index: a.index, Term: 1, Epoch: 1, Head: a.View().Head(), FeatureLevel: 1, Clock: t0, TakenAt: t0,
+		Cluster: "c1", Generation: 1, Index: a.index, Term: 1, Epoch: 1, Head: a.View().Head(),
+		FeatureLevel: command.Level, Clock: t0, TakenAt: t0,
 	})
 	assert.Equal(t, want, h)
 	assert.NoError(t, err)

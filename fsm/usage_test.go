@@ -26,11 +26,14 @@ func (n *testNode) acceptedByBook() (accepted []int64) {
 }
 
 func TestUsageOutlivesItsAPIAndIsNeverMerged(t *testing.T) {
-	for _, purge := range []bool{false, true} {
-		n := newMeteredNode(t)
+	for _, c := range []struct {
+		firstLevel uint32
+		purge      bool
+	}{{command.Level, false}, {command.Level, true}, {1, false}, {1, true}} {
+		n := newNodeAtLevel(t, c.firstLevel).addMeteredAPI()
 		n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
-		n.must(&command.SetFeatureLevel{Level: 2})
-		n.must(&command.DeleteAPI{Tenant: "default", Name: "metered", Purge: purge})
+		n.must(&command.SetFeatureLevel{Level: command.Level})
+		n.must(&command.DeleteAPI{Tenant: "default", Name: "metered", Purge: c.purge})
 		n.must(&command.PutAPI{Api: apiWithPlans("gold")}) // in the same millisecond
 		assert.Nil(t, n.meteredCount())
 
@@ -47,9 +50,19 @@ func TestUsageOutlivesItsAPIAndIsNeverMerged(t *testing.T) {
 	}
 }
 
+func TestUsageOutlivesThePurgeOfItsAPIFromTheBin(t *testing.T) {
+	n := newMeteredNode(t)
+	n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
+	n.must(&command.DeleteAPI{Tenant: "default", Name: "metered"})
+	entry := n.binEntry("default", state.BinAPI, "metered")
+	n.must(&command.Purge{Tenant: "default", RecordKind: state.BinAPI, Id: "metered", Expect: entry.GetGeneration()})
+
+	assert.Nil(t, n.meteredCount())
+	assert.Equal(t, []int64{2}, n.acceptedByBook())
+}
+
 func TestUndeletedAPIGoesOnWithItsOwnUsage(t *testing.T) {
 	n := newMeteredNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
 	n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "metered"})
 	n.must(&command.PutAPI{Api: apiWithPlans("gold")})
@@ -62,7 +75,7 @@ func TestUndeletedAPIGoesOnWithItsOwnUsage(t *testing.T) {
 }
 
 func TestUsageOfADeletedAPIGetsABookFromTheUpgradeOrARestore(t *testing.T) {
-	n := newMeteredNode(t)
+	n := newNodeAtLevel(t, 1).addMeteredAPI()
 	n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "metered"})
 	backup := n.snapshot()
@@ -72,7 +85,6 @@ func TestUsageOfADeletedAPIGetsABookFromTheUpgradeOrARestore(t *testing.T) {
 	fresh := newEmptyNode(t)
 	other := bootstrap()
 	other.Cluster.Id = "c2"
-	other.FeatureLevel = 2
 	fresh.must(other)
 	fresh.restoreWith(t, backup, func(p *RestorePlan) { p.Foreign = true })
 
@@ -84,7 +96,6 @@ func TestUsageOfADeletedAPIGetsABookFromTheUpgradeOrARestore(t *testing.T) {
 
 func TestRestoreKeepsTheUsageOfBothNamesakes(t *testing.T) {
 	n := newMeteredNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
 	backup := n.snapshot()
 	n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "metered", Purge: true})
@@ -98,7 +109,6 @@ func TestRestoreKeepsTheUsageOfBothNamesakes(t *testing.T) {
 
 func TestUsageBookLastsAsLongAsItsMonths(t *testing.T) {
 	n := newMeteredNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
 	n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "metered", Purge: true})
 
@@ -109,9 +119,8 @@ func TestUsageBookLastsAsLongAsItsMonths(t *testing.T) {
 }
 
 func TestMonthKeepsItsPlansApartFromLevel2(t *testing.T) {
-	for level, want := range map[uint32]map[string]int64{1: {"cheap": 15}, 2: {"dear": 5, "cheap": 10}} {
-		n := newMeteredNode(t)
-		n.must(&command.SetFeatureLevel{Level: level})
+	for level, want := range map[uint32]map[string]int64{1: {"cheap": 15}, command.Level: {"dear": 5, "cheap": 10}} {
+		n := newNodeAtLevel(t, level).addMeteredAPI()
 		for i, plan := range []string{"dear", "cheap", "dear", "cheap"} {
 			calls := callsAt(t0/1000, 1<<i)
 			calls.Hour.Plan = plan

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/test/testutil/teststate"
@@ -96,6 +97,7 @@ func TestOneEnabledAPIIsEnoughForItsAudience(t *testing.T) {
 		for _, names := range [][2]string{{"v1", "v2"}, {"v2", "v1"}} {
 			shop := &state.Application{Tenant: tenantID, Id: shopID}
 			v := teststate.New(t, func(b *state.Batch) {
+				b.SetLevel(command.Level)
 				for i, api := range []*state.API{proto.CloneOf(tt.subscribed), proto.CloneOf(tt.other)} {
 					api.Tenant = tenantID
 					api.Name = names[i]

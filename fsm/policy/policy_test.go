@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/test/testutil/teststate"
@@ -36,7 +37,10 @@ func newWorld(t *testing.T, subscriptions ...*state.Subscription) world {
 		shop:   &state.Application{Tenant: tenantID, Id: shopID, Owner: "ann"},
 		owner:  &state.User{Tenant: tenantID, Id: "ann", Key: "ann"},
 	}
-	w.View = teststate.New(t, func(b *state.Batch) { w.fill(b, subscriptions) })
+	w.View = teststate.New(t, func(b *state.Batch) {
+		b.SetLevel(command.Level)
+		w.fill(b, subscriptions)
+	})
 	return w
 }
 
