@@ -104,7 +104,7 @@ func (r *request) auditRowView() func(line []byte) []byte {
 	if r.caller.IsReader() {
 		return audit.ForReader
 	}
-	return func(line []byte) []byte { return line }
+	return audit.ForAdministrator
 }
 
 // exportAudit streams the matching audit rows, one per line, oldest first. audit.Verify can check an

@@ -8,3 +8,9 @@ func (p Page) Reads() int { return p.reads }
 
 // Matches applies the filter without any shortcut.
 func (f Filter) Matches(line []byte) bool { return f.matches(factsOf(line)) }
+
+// TermIncomplete is the term of the index that formats 1 and 2 lack.
+const TermIncomplete = termIncomplete
+
+// TargetTerm returns the term of the index for a target.
+func TargetTerm(target string) string { return hashedTerm(termTarget, target) }

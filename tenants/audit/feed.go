@@ -91,13 +91,13 @@ func logTag(v *state.View, log string) string {
 
 // ReadFeed returns the rows after a position, oldest first. v must be linearizable, or a position from another node
 // could look like one of another history.
-func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
-	p := FeedPage{Items: []Entry{}}
+func ReadFeed(v *state.View, q FeedQuery) (p FeedPage, err error) {
+	p = FeedPage{Items: []Entry{}}
 	s, err := openSearch(v, q.Log, q.Filter)
 	if err != nil {
 		return p, err
 	}
-	defer s.Close()
+	defer s.finish(&err)
 
 	at, err := s.resolve(q.After, logTag(v, q.Log))
 	if err != nil {
@@ -112,7 +112,7 @@ func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
 		p.Missed += number - at.number - 1
 		at.number = number
 		at.row = rowTag(line)
-		if reads++; s.matches(line) {
+		if reads++; s.matches(tenant, line) {
 			p.Items = append(p.Items, Entry{at.String(), tenant, bytes.Clone(line)})
 			size += len(line)
 		}

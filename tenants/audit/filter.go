@@ -28,6 +28,8 @@ type facts struct {
 	TargetName string `json:"target_name"`
 	Change     string
 	About      about
+
+	Before, After json.RawMessage
 }
 
 // actors returns the text in which Filter.Actor may be any part.
@@ -52,29 +54,72 @@ func (f *facts) millis() int64 { return int64(math.Round(f.Time * 1000)) }
 
 func (f *facts) isLogin() bool { return strings.HasPrefix(f.Kind, KindLogin) }
 
-// matcher returns the function that applies f to a stored line.
-func (f Filter) matcher() func(line []byte) bool {
+// matcher returns the function that applies f to a stored line of a tenant's log. names may be nil.
+func (f Filter) matcher(names *namer) func(tenant string, line []byte) bool {
 	if f == (Filter{}) {
-		return func([]byte) bool { return true }
+		return func(string, []byte) bool { return true }
 	}
-	// Decoding is the expensive part, and a line that lacks one of these texts needs none.
-	var needed [][]byte
-	for _, text := range []string{f.Target, f.Kind, f.Action} {
-		if isNeverEscaped(text) {
-			needed = append(needed, []byte(text+`"`))
+
+	clues := f.clues()
+	return func(tenant string, line []byte) bool {
+		if slices.ContainsFunc(clues, func(c clue) bool { return c.rulesOut(line) }) {
+			return false
 		}
+		row := factsOf(line)
+		f.complete(&row, tenant, names)
+		return f.matches(row)
+	}
+}
+
+// complete adds what f asks about to a row that was written without it. names may be nil.
+func (f Filter) complete(row *facts, tenant string, names *namer) {
+	if names == nil {
+		return
+	}
+	if f.Actor != "" && row.ActorName == "" {
+		row.ActorName = names.nameActor(tenant, row.Actor)
+	}
+	if f.Target != "" {
+		row.TargetName = cmp.Or(row.TargetName, names.nameTarget(tenant, row))
+	}
+	if slices.Contains(closerVerbs, f.Action) {
+		if verb := row.inferVerb(); verb != "" {
+			row.Action, row.Change = verb, row.Action
+		}
+	}
+}
+
+// clue is a text that a matching line has. Decoding is the expensive part, and a line without it needs none.
+type clue struct {
+	text []byte
+	// A line that has one of nameless but not nameMember may match by a name that it lacks.
+	nameMember []byte
+	nameless   [][]byte
+}
+
+func (f Filter) clues() (all []clue) {
+	if isNeverEscaped(f.Kind) {
+		all = append(all, clue{text: []byte(f.Kind + `"`)})
+	}
+	if isNeverEscaped(f.Action) && !slices.Contains(closerVerbs, f.Action) {
+		all = append(all, clue{text: []byte(f.Action + `"`)})
 	}
 	if isNeverEscaped(f.Actor) {
-		needed = append(needed, []byte(f.Actor))
+		all = append(all, clue{[]byte(f.Actor), []byte(`"actor_name":`), [][]byte{[]byte(`"actor":"token `), []byte(`"actor":"client `)}})
 	}
-	return func(line []byte) bool {
-		for _, text := range needed {
-			if !bytes.Contains(line, text) {
-				return false
-			}
+	if isNeverEscaped(f.Target) {
+		c := clue{text: []byte(f.Target + `"`), nameMember: []byte(`"target_name":`)}
+		for _, kind := range namedKinds {
+			c.nameless = append(c.nameless, []byte(`"kind":"`+kind+`"`))
 		}
-		return f.matches(factsOf(line))
+		all = append(all, c)
 	}
+	return all
+}
+
+func (c clue) rulesOut(line []byte) bool {
+	has := func(text []byte) bool { return bytes.Contains(line, text) }
+	return !has(c.text) && (has(c.nameMember) || !slices.ContainsFunc(c.nameless, has))
 }
 
 func isNeverEscaped(text string) bool {

@@ -41,11 +41,19 @@ var urlMember = lazyregexp.New(`"url":"(?:[^"\\]|\\.)*"`)
 
 func isAboutWebhook(line []byte) bool { return bytes.Contains(line, []byte(`"kind":"webhook"`)) }
 
-// ForReader returns a stored row as a reader may see it. Earlier releases wrote a webhook's whole URL, and such a row then no
+// readerMark ends each URL that ForReader has hidden, so that Verify can tell such a row from one that was tampered with.
+const readerMark = `#hidden-from-reader"`
+
+// ForReader returns a stored row as a reader may see it. Format 1 wrote a webhook's whole URL, and such a row then no
 // longer matches its hash. All others stay as they are.
 func ForReader(line []byte) []byte {
-	if !isAboutWebhook(line) {
+	if line = ForAdministrator(line); !isAboutWebhook(line) {
 		return line
+	}
+
+	end := readerMark
+	if !isIntact(line) { // she is to learn that it was tampered with
+		end = `"`
 	}
 	return urlMember.ReplaceAllFunc(line, func(member []byte) []byte {
 		var address string
@@ -54,6 +62,14 @@ func ForReader(line []byte) []byte {
 			return member
 		}
 		hidden, _ := json.Marshal(HideURL(address)) // cannot fail for a string
-		return append([]byte(`"url":`), hidden...)
+		return fmt.Appendf(nil, `"url":%s%s`, hidden[:len(hidden)-1], end)
 	})
+}
+
+// ForAdministrator returns a stored row as it is, unless somebody has changed it on disk and made it look hidden.
+func ForAdministrator(line []byte) []byte {
+	if !bytes.Contains(line, []byte(readerMark)) || isIntact(line) {
+		return line
+	}
+	return bytes.ReplaceAll(line, []byte(readerMark), []byte(`#forged-mark"`))
 }

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -23,6 +24,10 @@ const (
 	termActor   = "n" // followed by the name, because a filter may give any part of it; without one: any name
 	termNoLogin = "o"
 	termTimes   = "w" // followed by the block's earliest and latest time in milliseconds; it lists no rows
+
+	// termIncomplete lists the rows that lack their target's name or their closer verb. Each block has it, even without
+	// rows, unless a release of format 1 or 2 has indexed it.
+	termIncomplete = "m"
 )
 
 // hashedTerm returns a term of fixed length. A collision costs only a read, as each row is checked again.
@@ -106,11 +111,17 @@ func (p postings) addHashed(row uint32, letter string, values ...string) {
 
 // indexBlock returns the command that indexes the block that ends with row last.
 func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit, error) {
+	logs, err := v.OpenAuditLogs()
+	if err != nil {
+		return nil, err
+	}
+	defer logs.Close()
+
 	c := &command.IndexAudit{Tenant: tenant, UpTo: last}
-	terms, actors := postings{}, postings{}
+	terms, actors, names := postings{termIncomplete: nil}, postings{}, newNamer(v, logs)
 	first := state.AuditBlockStart(last)
 	earliest, latest := int64(math.MaxInt64), int64(0)
-	err := v.AuditRows(tenant, first, last, func(seq uint64, line []byte) bool {
+	err = logs.EachRow(tenant, first, last, func(seq uint64, line []byte) bool {
 		f, row := factsOf(line), uint32(seq-first)
 		terms.addHashed(row, termAction, f.Action, f.Change)
 		terms.addHashed(row, termKind, f.Kind)
@@ -119,6 +130,9 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 		actors[f.actors()] = append(actors[f.actors()], row)
 		if !f.isLogin() {
 			terms[termNoLogin] = append(terms[termNoLogin], row)
+		}
+		if names.nameTarget(tenant, &f) != "" || f.inferVerb() != "" {
+			terms[termIncomplete] = append(terms[termIncomplete], row)
 		}
 
 		earliest, latest = min(earliest, f.millis()), max(latest, f.millis())
@@ -134,10 +148,10 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 		c.Terms = append(c.Terms, &state.AuditTerm{Term: []byte(term), Rows: terms[term]})
 	}
 	addActors(c, actors)
-	return c, err
+	return c, cmp.Or(err, names.err)
 }
 
-// addActors adds the actors' names while they fit into the command. The hashed terms take at most 115 KiB.
+// addActors adds the actors' names while they fit into the command. The hashed terms take at most 117 KiB.
 func addActors(c *command.IndexAudit, actors postings) {
 	const reserve, framing = 8 << 10, 3
 	room := command.MaxCommand - reserve - proto.Size(c)

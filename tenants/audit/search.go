@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"math/big"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -26,27 +28,53 @@ type search struct {
 	tenant  string
 	head    *state.AuditHead
 	filter  Filter
-	matches func(line []byte) bool
-	terms   []string // a matching row has them all; the rarest comes first
+	names   *namer // nil: rows count only by what they say themselves
+	matches func(tenant string, line []byte) bool
+	terms   []wantedTerm // a matching row has them all; the rarest comes first
 }
 
+// wantedTerm is a term that a filter asks for.
+type wantedTerm struct {
+	term         string
+	mayBeMissing bool // a row of format 1 can match without having it in the index
+}
+
+// openSearch starts a search, which the caller must finish.
 func openSearch(v *state.View, tenant string, f Filter) (*search, error) {
 	logs, err := v.OpenAuditLogs()
 	if err != nil {
 		return nil, err
 	}
-	s := &search{AuditLogs: logs, tenant: tenant, filter: f, matches: f.matcher()}
-	if s.head, err = logs.Head(tenant); err != nil {
+	s, err := newSearch(logs, tenant, f, newNamer(v, logs))
+	if err != nil {
 		logs.Close()
+	}
+	return s, err
+}
+
+// finish closes the search, and sets *err if a name could not be read, since rows may then be missing.
+func (s *search) finish(err *error) {
+	s.Close()
+	*err = cmp.Or(*err, s.names.err)
+}
+
+func newSearch(logs *state.AuditLogs, tenant string, f Filter, names *namer) (*search, error) {
+	head, err := logs.Head(tenant)
+	if err != nil {
 		return nil, err
 	}
-	for _, by := range []struct{ letter, value string }{{termTarget, f.Target}, {termKind, f.Kind}, {termAction, f.Action}} {
-		if by.value != "" {
-			s.terms = append(s.terms, hashedTerm(by.letter, by.value))
+
+	s := &search{AuditLogs: logs, tenant: tenant, head: head, filter: f, names: names, matches: f.matcher(names)}
+	want := func(letter, value string, mayBeMissing bool) {
+		if value != "" {
+			s.terms = append(s.terms, wantedTerm{hashedTerm(letter, value), mayBeMissing && names != nil})
 		}
 	}
+	want(termTarget, f.Target, true)
+	want(termKind, f.Kind, false)
+	want(termAction, f.Action, slices.Contains(closerVerbs, f.Action))
 	if f.HideLogins {
-		s.terms = append(s.terms, termNoLogin)
+		s.terms = append(s.terms, wantedTerm{term: termNoLogin})
 	}
 	return s, nil
 }
@@ -80,7 +108,7 @@ func (s *search) findRuns(last uint64) (runs []run, isTooOld bool, err error) {
 
 // narrow clears the bits of the block's rows that the index rules out.
 func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) {
-	lookUp := func(prefix string, fn func(rest []byte, listed []uint32)) {
+	lookUp := func(prefix string, fn termFunc) {
 		if err == nil && rows.Sign() != 0 {
 			err = s.EachTerm(s.tenant, block, []byte(prefix), fn)
 		}
@@ -101,8 +129,11 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 			found.SetBit(found, int(row), 1)
 		}
 	}
-	for _, term := range s.terms {
-		lookUp(term, collect)
+	for _, wanted := range s.terms {
+		lookUp(wanted.term, collect)
+		if wanted.mayBeMissing {
+			collectIncomplete(lookUp, collect)
+		}
 		rows.And(rows, found)
 		found.SetInt64(0)
 	}
@@ -110,13 +141,42 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 	if actor := s.filter.Actor; actor != "" {
 		lookUp(hashedTerm(termActorID, actor), collect)
 		lookUp(termActor, func(name []byte, listed []uint32) {
-			if len(name) == 0 || bytes.Contains(name, []byte(actor)) {
+			if len(name) == 0 || bytes.Contains(name, []byte(actor)) || strings.Contains(s.nameTerm(name), actor) {
 				collect(nil, listed)
 			}
 		})
 		rows.And(rows, found)
 	}
 	return isTooOld, err
+}
+
+// nameTerm returns the name that the actor in a term of the index lacks, or "".
+func (s *search) nameTerm(actors []byte) string {
+	if bytes.ContainsRune(actors, '\n') { // see facts.actors
+		return ""
+	}
+	return s.names.nameActor(s.tenant, string(actors))
+}
+
+// termFunc gets the rest of a term after the prefix that was looked up, and its rows.
+type termFunc = func(rest []byte, listed []uint32)
+
+// collectIncomplete passes on the rows of a block whose target's name or closer verb may be missing in its index.
+func collectIncomplete(lookUp func(prefix string, fn termFunc), collect termFunc) {
+	var listsThem bool
+	lookUp(termIncomplete, func(_ []byte, listed []uint32) {
+		listsThem = true
+		collect(nil, listed)
+	})
+	if listsThem {
+		return
+	}
+
+	// Format 1 has also left the names in about out of the index.
+	for _, kind := range slices.Concat(namedKinds, []string{"subscription", "application key"}) {
+		lookUp(hashedTerm(termKind, kind), collect)
+	}
+	lookUp(hashedTerm(termAction, "delete"), collect)
 }
 
 // Page is a part of a tenant's log, newest first.
@@ -128,13 +188,13 @@ type Page struct {
 
 // List returns up to limit matching rows whose sequence numbers are below before, which must not be 0. A page may be
 // short or empty before the end.
-func List(v *state.View, tenant string, f Filter, before uint64, limit int) (Page, error) {
-	p := Page{Rows: []json.RawMessage{}}
+func List(v *state.View, tenant string, f Filter, before uint64, limit int) (p Page, err error) {
+	p = Page{Rows: []json.RawMessage{}}
 	s, err := openSearch(v, tenant, f)
 	if err != nil {
 		return p, err
 	}
-	defer s.Close()
+	defer s.finish(&err)
 	for last := min(before-1, s.head.GetSeq()); last > s.head.GetTrimmed(); last = state.AuditBlockStart(last) - 1 {
 		if p.reads++; p.reads > maxReads {
 			p.Before = last + 1
@@ -158,7 +218,7 @@ func (s *search) addRun(p *Page, r run, limit int) error {
 	var lines []json.RawMessage
 	var seqs []uint64
 	err := s.EachRow(s.tenant, r.from, r.to, func(seq uint64, line []byte) bool {
-		if p.reads++; s.matches(line) {
+		if p.reads++; s.matches(s.tenant, line) {
 			lines, seqs = append(lines, bytes.Clone(line)), append(seqs, seq)
 		}
 		return true
@@ -172,12 +232,24 @@ func (s *search) addRun(p *Page, r run, limit int) error {
 }
 
 // Export writes a tenant's matching rows, one per line and write, oldest first. Verify can check an unfiltered export.
-func Export(ctx context.Context, v *state.View, tenant string, f Filter, to io.Writer) error {
+func Export(ctx context.Context, v *state.View, tenant string, f Filter, to io.Writer) (err error) {
 	s, err := openSearch(v, tenant, f)
 	if err != nil {
 		return err
 	}
-	defer s.Close()
+	defer s.finish(&err)
+
+	var failed error
+	err = s.eachMatch(ctx, func(line []byte) bool {
+		_, failed = to.Write(append(bytes.Clone(line), '\n'))
+		return failed == nil
+	})
+	return errors.Join(err, failed)
+}
+
+// eachMatch calls fn for the matching rows, oldest first, until it returns false. fn must not keep the line.
+func (s *search) eachMatch(ctx context.Context, fn func(line []byte) bool) error {
+	goesOn := true
 	for last := s.head.GetTrimmed(); last < s.head.GetSeq() && ctx.Err() == nil; {
 		last = min(state.AuditBlockStart(last+1)+state.AuditBlockRows-1, s.head.GetSeq())
 		runs, _, err := s.findRuns(last)
@@ -185,14 +257,11 @@ func Export(ctx context.Context, v *state.View, tenant string, f Filter, to io.W
 			return err
 		}
 		for _, r := range runs {
-			var failed error
-			err := s.EachRow(tenant, r.from, r.to, func(_ uint64, line []byte) bool {
-				if s.matches(line) {
-					_, failed = to.Write(append(bytes.Clone(line), '\n'))
-				}
-				return failed == nil
+			err := s.EachRow(s.tenant, r.from, r.to, func(_ uint64, line []byte) bool {
+				goesOn = !s.matches(s.tenant, line) || fn(line)
+				return goesOn
 			})
-			if err := errors.Join(err, failed); err != nil {
+			if err != nil || !goesOn {
 				return err
 			}
 		}

@@ -30,6 +30,21 @@ func (e *TamperedError) Error() string {
 	return fmt.Sprintf("row %d (line %d) was tampered with: %s", e.Seq, e.Line, e.Why)
 }
 
+// UnverifiableError names the rows of a reader's export in which a webhook's URL is hidden. Nothing else is wrong with the log.
+type UnverifiableError struct {
+	Seqs []uint64 // at least one
+}
+
+// Error says which rows a reader cannot verify, and who can.
+func (e *UnverifiableError) Error() string {
+	rows := fmt.Sprintf("row %d", e.Seqs[0])
+	if len(e.Seqs) > 1 {
+		rows += fmt.Sprintf(" and %d more", len(e.Seqs)-1)
+	}
+	return "a reader cannot verify " + rows + ", where a webhook's URL is hidden from her; all other rows match their hashes, " +
+		"but let an administrator verify the log"
+}
+
 // link holds the fields of an audit row that are needed to verify the hash chain.
 type link struct {
 	Seq    uint64 `json:"seq"`
@@ -46,11 +61,12 @@ const hashField = `,"hash":"`
 
 // Verify reads audit rows (one per line, oldest first) and checks each row's hash and its link to the
 // previous row. If the oldest rows are missing, a later row must record their deletion. The error is a
-// *TamperedError or a read error.
+// *TamperedError, a read error, or else an *UnverifiableError.
 func Verify(in io.Reader) (*Verified, error) {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 1<<20)
 
+	var hidden []uint64
 	out, missing := &Verified{}, ""
 	for lines.Scan() {
 		line := lines.Bytes()
@@ -64,18 +80,20 @@ func Verify(in io.Reader) (*Verified, error) {
 		if body == nil {
 			return nil, tamperedError("it does not end with its hash")
 		}
-		if sum := sha256.Sum256(body); hex.EncodeToString(sum[:]) != hash {
-			why := "its hash does not match its content"
-			if isAboutWebhook(line) {
-				why += "; a reader gets the URL of a webhook hidden, so let an administrator verify the log"
-			}
-			return nil, tamperedError(why)
-		}
 
 		l := link{}
-		if err := json.Unmarshal(body, &l); err != nil {
+		err := json.Unmarshal(body, &l)
+		switch {
+		case hashOf(body) == hash:
+		case l.Kind == "webhook" && bytes.Contains(body, []byte(readerMark)): // its hash still links its neighbours
+			hidden = append(hidden, l.Seq)
+		default:
+			return nil, tamperedError("its hash does not match its content")
+		}
+		if err != nil {
 			return nil, tamperedError("it is not a JSON object")
 		}
+
 		switch {
 		case out.Rows == 1:
 			if out.First = l.Seq; l.Seq > 1 {
@@ -102,7 +120,21 @@ func Verify(in io.Reader) (*Verified, error) {
 	if missing != "" {
 		return nil, &TamperedError{1, out.First - 1, "it is missing, and no later row shows that retention deleted it; export the whole log"}
 	}
+	if hidden != nil {
+		return nil, &UnverifiableError{hidden}
+	}
 	return out, nil
+}
+
+func hashOf(body []byte) string {
+	sum := sha256.Sum256(body)
+	return hex.EncodeToString(sum[:])
+}
+
+// isIntact reports whether a line matches its own hash. It may end with a line break.
+func isIntact(line []byte) bool {
+	body, hash := cutHash(bytes.TrimSuffix(line, []byte("\n")))
+	return body != nil && hashOf(body) == hash
 }
 
 // cutHash splits a line into the hashed content and the hash. body is nil if the line has no hash.

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -201,4 +202,21 @@ func TestAnInvitedClientsRegistrationIsAudited(t *testing.T) {
 	rows := f.Expect(200, "GET", "/admin/v1/audit?action=register", nil).Body
 	assert.Contains(t, rows, made.Field("client_id"))
 	assert.NotContains(t, rows, made.Field("client_secret"))
+}
+
+func TestAnActorsNameFindsItsRowsWithoutAName(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	id := text(f.create("admin-tokens", object{"name": "ops-maria"}), "id")
+	row := `{"actor":"token ` + id + `","action":"create","kind":"role","target":"from-before"}`
+	f.storeAsBefore(&command.AppendAudit{Tenant: "default", Rows: [][]byte{[]byte(row)}})
+	assertFound := func(when string) {
+		for _, verb := range []string{"list", "export"} {
+			assert.Contains(t, f.runCLI("audit", verb, "--actor", "maria").out, "from-before", "audit %s %s", verb, when)
+		}
+	}
+
+	assertFound("while the token exists")
+	f.Expect(204, "DELETE", "/admin/v1/admin-tokens/"+id, nil)
+	assertFound("after its deletion")
 }

@@ -99,7 +99,11 @@ func TestAReaderFindsNoCredentialInAnOlderAuditRow(t *testing.T) {
 		assert.Contains(t, s.Expect(200, "GET", path, nil).Body, webhookKey)
 		assert.NotContains(t, reader.Expect(200, "GET", path, nil).Body, webhookKey)
 	}
-	assert.Contains(t, reader.runCLI("audit", "verify").err, "let an administrator verify")
+	got := reader.runCLI("audit", "verify")
+	assert.Equal(t, 1, got.code)
+	assert.Contains(t, got.err, "a reader cannot verify row")
+	assert.Contains(t, got.err, "let an administrator verify")
+	assert.NotContains(t, got.err, "tampered")
 	s.expectCLI(0, "audit", "verify")
 }
 

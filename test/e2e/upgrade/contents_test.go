@@ -385,6 +385,9 @@ func (s *site) checkRecords(c *contents) {
 	_, err := audit.Verify(strings.NewReader(log))
 	require.NoError(s.t, err, "the audit log is broken or lacks its old rows")
 	assert.Contains(s.t, log, "alice-"+c.Name, "the audit log is broken or lacks its old rows")
+	for _, filter := range []string{"kind=gateway&target=edge-", "action=block&target=blocked-"} {
+		assert.NotEmpty(s.t, s.Await(200, "GET", "/admin/v1/audit/export?"+filter+c.Name, nil).Body, "no old row has %s", filter)
+	}
 }
 
 // checkToken checks an access token by introspection, and an API key as a gateway would.

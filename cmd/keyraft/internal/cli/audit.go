@@ -161,7 +161,10 @@ func newAuditVerifyCommand(c console, dial dialer) *cobra.Command {
 		Use: "verify [FILE]", Short: "Verify that no audit log row was changed, removed or inserted",
 		Long: `Verify the cluster's audit log or an exported file. If a row was tampered with, the command
 reports the first such row and exits with code 1. Store the last hash in another system: as
-long as that row has the same hash, the log is unchanged up to that row.`,
+long as that row has the same hash, the log is unchanged up to that row.
+
+A reader cannot verify a row in which a webhook's URL is hidden from her. The command then
+checks all other rows, says so, and exits with code 1 too.`,
 		Example: "  keyraft audit verify\n  keyraft audit verify audit-2026-12-19.ndjson", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out, err := newPrinter(cmd, c.Out)
