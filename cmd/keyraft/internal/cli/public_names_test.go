@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ const (
 // audit row's before and after are the names of stored fields, which never go (TestProtobufSchema).
 func TestPublicNamesStay(t *testing.T) {
 	t.Parallel()
-	current := slices.Concat(listCommandNames(), listSettingNames(), listMetricNames(t), listAPINames(t))
+	current := slices.Concat(listCommandNames(), listSettingNames(), listMetricNames(t), listAPINames(t), listWireNames())
 	listed := strings.Split(strings.TrimSpace(readRepositoryFile(t, publicNamesFile)), "\n")
 
 	assert.Empty(t, findUnannounced(listed, current, readRepositoryFile(t, repositoryRoot+"CHANGELOG.md")),
@@ -54,6 +55,17 @@ func TestOnlyTheChangelogLetsANameGo(t *testing.T) {
 
 	gone := findUnannounced(listed, []string{"command keyraft b"}, changelog)
 	assert.Equal(t, []string{"command keyraft b --y", "schema API.old"}, gone)
+}
+
+func TestAMemberCannotLeaveByAnotherReference(t *testing.T) {
+	t.Parallel()
+	namesWith := func(schema string) []string {
+		items := map[string]any{"items": map[string]any{"$ref": "#/components/schemas/" + schema}}
+		return listMemberNames("schema API", map[string]any{"properties": map[string]any{"operations": items}})
+	}
+
+	gone := findUnannounced(namesWith("Wide"), namesWith("Narrow"), "")
+	assert.Equal(t, []string{"schema API.operations is Wide"}, gone)
 }
 
 // findUnannounced returns the listed names that are neither current nor announced as removed. A name that was removed takes
@@ -85,9 +97,9 @@ func subtract(names, others []string) []string {
 	})
 }
 
-func readRepositoryFile(t *testing.T, path string) string {
+func readRepositoryFile(t *testing.T, file string) string {
 	t.Helper()
-	text, err := os.ReadFile(path)
+	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	return string(text)
 }
@@ -145,9 +157,9 @@ func listAPINames(t *testing.T) (names []string) {
 	}
 	require.NoError(t, json.Unmarshal(text, &document))
 
-	for path, operations := range document.Paths {
+	for route, operations := range document.Paths {
 		for method, operation := range operations {
-			names = append(names, listMemberNames("operation "+strings.ToUpper(method)+" "+path, operation)...)
+			names = append(names, listMemberNames("operation "+strings.ToUpper(method)+" "+route, operation)...)
 		}
 	}
 	for kind, components := range document.Components {
@@ -178,6 +190,9 @@ func listMemberNames(name string, part any) []string {
 	return slices.Compact(names)
 }
 
+// sharedPart matches the references to headers and to the answers for errors, which nearly every operation has.
+var sharedPart = regexp.MustCompile(`^#/components/(responses/[A-Z]+[0-9]{3}|schemas/Problem|headers/.*)$`)
+
 func listNamesAtKey(name, key string, value any) (names []string) {
 	switch key {
 	case "properties":
@@ -193,7 +208,17 @@ func listNamesAtKey(name, key string, value any) (names []string) {
 	case "$ref":
 		if parameter, ok := strings.CutPrefix(value.(string), "#/components/parameters/"); ok {
 			names = append(names, name+" with "+parameter)
+		} else if target := value.(string); !sharedPart.MatchString(target) {
+			// The members are listed under the target, which may live on elsewhere when this place takes another one.
+			names = append(names, name+" is "+path.Base(target))
 		}
+	case "headers":
+		for header := range value.(map[string]any) {
+			if strings.HasPrefix(header, "X-Keyraft-") {
+				names = append(names, name+" header "+header)
+			}
+		}
+		names = append(names, listMemberNames(name, value)...)
 	case "example", "examples", "default":
 	default:
 		names = listMemberNames(name, value)
