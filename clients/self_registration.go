@@ -387,7 +387,7 @@ func (r *Registry) buildSelfClient(
 	if err != nil {
 		return nil, err
 	}
-	c.SectorApart = c.GetSectorApart() || v.Counters().Level >= 2 && choosesSector(old, c)
+	c.SectorApart = c.GetSectorApart() || choosesSector(old, c)
 	if err := checkAllowedAlgs(t, c, old); err != nil {
 		return nil, err
 	}

@@ -62,7 +62,7 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	want.ApiAddr = m.cfg.APIAddr
 	want.ClusterAddr = addr
 	want.GossipAddr, want.GatewayGossipAddr = m.gossiper.pools.listenAddrs()
-	want.FeatureLevel = command.Level
+	want.FeatureLevel = m.cfg.offeredLevel(m.fsm.View())
 	want.Version = m.cfg.Version
 	want.Region = m.cfg.Region
 	if proto.Equal(row, want) {

@@ -76,12 +76,12 @@ func (n *Node) createCluster() error {
 
 	cmd.Cluster.Id = cluster
 	cmd.Cluster.Generation = 1
-	cmd.FeatureLevel = command.Level
+	cmd.FeatureLevel = n.cfg.Level
 	cmd.Cluster.CreatedAt = now.UnixMilli()
 	cmd.Cluster.SealCheck = n.keys.CheckValue()
 	cmd.Node = &state.Node{
 		Id: n.cfg.NodeID, Generation: 1, PublicKey: public[:], Serial: cert.serial, JoinedAt: now.UnixMilli(),
-		FeatureLevel: command.Level, Version: n.cfg.Version, ApiAddr: n.cfg.APIAddr,
+		FeatureLevel: n.cfg.Level, Version: n.cfg.Version, ApiAddr: n.cfg.APIAddr,
 	}
 	if err := n.addClusterKeys(cmd, authority); err != nil {
 		return err

@@ -16,18 +16,18 @@ func findEarlierFormat(dir string) error {
 		return nil
 	}
 
-	position, err := fsm.SurveyState(filepath.Join(dir, stateDir))
+	applied, isSettled, err := fsm.SurveyState(filepath.Join(dir, stateDir))
 	if fsm.IsEarlierFormat(err) {
 		return err
 	}
-	if position.Counters.Level > 1 {
+	if isSettled {
 		return nil
 	}
 
 	// The state of a killed node lacks its last writes.
 	files, _ := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	for _, file := range files {
-		if err := surveySnapshot(filepath.Join(dir, snapshotsDir, file.Name(), snapshotData), position.Applied.Index); fsm.IsEarlierFormat(err) {
+		if err := surveySnapshot(filepath.Join(dir, snapshotsDir, file.Name(), snapshotData), applied); fsm.IsEarlierFormat(err) {
 			return err
 		}
 	}

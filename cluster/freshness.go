@@ -35,6 +35,9 @@ func (n *Node) View(ctx context.Context, f state.Freshness) (*state.View, error)
 	if err != nil || f.IsStale() {
 		return v, err
 	}
+	if err := checkServedLevel(v); err != nil && f.NeedsLevel() {
+		return nil, err
+	}
 	if err := n.reader.awaitRestoreCommit(ctx, v); err != nil {
 		return nil, err
 	}

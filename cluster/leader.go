@@ -188,7 +188,7 @@ func (l *leader) stepDown(ctx context.Context) {
 
 // leaderJobs returns the built-in leader jobs and the jobs from Config.Jobs.
 func (n *Node) leaderJobs() []Job {
-	return append([]Job{
+	jobs := []Job{
 		n.timekeeper.newClockJob(),
 		{Name: "expire", Every: 10 * time.Second, Run: n.leader.expireJob},
 		{Name: "promote", Every: 250 * time.Millisecond, Run: n.membership.promoteJob},
@@ -201,27 +201,11 @@ func (n *Node) leaderJobs() []Job {
 		{Name: "transfer-leadership", Every: time.Second, Run: n.transferrer.transferJob},
 		n.transferrer.newRegionJob(),
 		{Name: "dead-voters", Every: time.Second, Run: n.membership.demoteDeadJob},
-	}, n.cfg.Jobs...)
-}
-
-// raiseFeatureLevel upgrades the cluster to the highest feature level (version of the replication rules) that
-// every member supports. Members announce their own level when they start.
-func (l *leader) raiseFeatureLevel(context.Context) error {
-	view := l.fsm.View()
-	level := uint32(command.Level)
-	for _, node := range view.Nodes() {
-		if !node.GetRemoved() {
-			level = min(level, node.GetFeatureLevel())
-		}
 	}
-	if uint64(level) <= view.Counters().Level {
-		return nil
+	for _, j := range n.cfg.Jobs {
+		jobs = append(jobs, n.whileServed(j))
 	}
-	if err := l.batcher.proposeAsLeader(&command.SetFeatureLevel{Level: level}); err != nil {
-		return err
-	}
-	l.log.Info("every member understands a higher feature level; the cluster uses it from now on", "feature_level", level)
-	return nil
+	return jobs
 }
 
 // expireRows is the maximum number of rows that one Expire command removes.

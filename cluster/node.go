@@ -74,6 +74,7 @@ type Config struct {
 	Bootstrap *command.Bootstrap // creates a cluster in an empty folder; Start adds the CA, gossip keys and node
 	Join      *JoinPlan          // joins a cluster from an empty folder
 	NonVoter  bool
+	Level     uint32 // the highest feature level to which this node lets the cluster rise; 0: command.Level
 	// FindMember, if set, returns the cluster address of some member, like JoinPlan.Find. A node that has lost
 	// contact calls it.
 	FindMember func(ctx context.Context, fingerprint [32]byte) (addr string, err error)
@@ -284,6 +285,7 @@ func (c *Config) applyDefaults() error {
 	if c.Removed == nil {
 		c.Removed = func() {}
 	}
+	c.Level = cmp.Or(c.Level, command.Level)
 	c.SnapshotLog = cmp.Or(c.SnapshotLog, 64<<20)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, 4096)
 	return nil
@@ -353,6 +355,9 @@ func (n *Node) CheckReady() error {
 		return fmt.Errorf("%w: its state is empty so far (applied index %d)", ErrStale, n.fsm.View().Index())
 	}
 	if err := n.CheckFresh(); err != nil {
+		return err
+	}
+	if err := checkServedLevel(n.fsm.View()); err != nil {
 		return err
 	}
 	return n.checkSealingKeys()

@@ -113,6 +113,9 @@ func (l *lastConfirmation) age() (time.Duration, error) {
 	if err := l.cfg.Fence(); err != nil {
 		return 0, err
 	}
+	if err := checkServedLevel(l.fsm.View()); err != nil {
+		return 0, err
+	}
 	if err := l.integrity.chains.Err(); err != nil {
 		return 0, err
 	}

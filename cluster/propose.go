@@ -12,8 +12,6 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -83,20 +81,6 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 		return command.Result{}, err
 	}
 	return results[0], nil
-}
-
-// CheckCommandLevel is the gate of an upgrade. It refuses a command with a kind or a field that a member may not
-// know yet. An older follower would halt on it, and an older leader would break the stream of all writes.
-func CheckCommandLevel(v *state.View, c command.Command) error {
-	level := v.Counters().Level
-	if _, isFirst := c.(*command.Bootstrap); isFirst || level >= command.Level { // a new cluster has no other member
-		return nil
-	}
-	if need := command.LevelOf(c); need > max(level, 1) {
-		return member.Refuse(member.Conflict, "feature_level",
-			"this change needs feature level %d, but the cluster is at level %d; upgrade every node first", need, level)
-	}
-	return nil
 }
 
 // errNotApplied means that a proposal is committed and has results, but this node has not applied it in time.

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/peer"
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
@@ -67,7 +66,7 @@ func (n *Node) peerStatus() *peer.StatusAnswer {
 	return n.health.addTo(&peer.StatusAnswer{
 		DiskSize: size, DiskFree: free, Instance: n.instance,
 		NodeId: got.NodeID, State: got.State, Term: got.Term, AppliedIndex: got.AppliedIndex, CommitIndex: got.CommitIndex,
-		LastIndex: got.LastIndex, Head: got.Head, Epoch: got.Epoch, FeatureLevel: command.Level, Version: got.Version,
+		LastIndex: got.LastIndex, Head: got.Head, Epoch: got.Epoch, FeatureLevel: n.cfg.offeredLevel(v), Version: got.Version,
 		Ready: got.Healthy, Reason: got.Reason, Clock: got.ClockMillis, Chain: chain[:], LastContactMs: got.LastContact,
 	})
 }

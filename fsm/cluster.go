@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -65,40 +64,6 @@ func (s step) clockAdvance(c *command.ClockAdvance) command.Result {
 	}
 	s.SetClock(c.GetTo())
 	return command.Result{}
-}
-
-// setFeatureLevel raises the cluster's feature level, the version of its replication rules. A node that does
-// not support the level halts, because rejecting it would make its state differ from newer nodes.
-func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
-	abortOn(checkLevel(c.GetLevel()))
-	if uint64(c.GetLevel()) < s.Counters().Level {
-		return reject(command.Invalid)
-	}
-
-	if cluster := s.Cluster(); cluster != nil && s.Counters().Level < 2 && c.GetLevel() >= 2 {
-		cluster = cloneOf(cluster)
-		cluster.Level2At = s.now
-		s.PutCluster(cluster)
-	}
-	s.SetLevel(c.GetLevel())
-	for _, t := range s.Tenants() {
-		s.reviewPartners(t.GetId())
-		if c.GetLevel() >= 2 {
-			s.IndexBroughtAudiences(t.GetId())
-		}
-		if s.keysFollowVersions() && s.isLive(t.GetId()) {
-			s.startReview(t.GetId())
-		}
-	}
-	s.openUsageBooks()
-	return command.Result{}
-}
-
-func checkLevel(level uint32) error {
-	if level > command.Level {
-		return fmt.Errorf("the cluster goes to feature level %d, this binary understands %d: %w", level, command.Level, command.ErrNewer)
-	}
-	return nil
 }
 
 // formerIssuers is the number of previous issuer URLs that the cluster remembers.

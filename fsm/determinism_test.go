@@ -64,6 +64,9 @@ func (d commandGen) command() command.Command {
 	case 3:
 		return &command.ClockAdvance{To: rapid.Int64Range(t0-1000, t0+200_000).Draw(d.T, "to")}
 	case 4:
+		if d.flag("continue") {
+			return &command.ContinueMigration{}
+		}
 		return &command.SetFeatureLevel{Level: rapid.Uint32Range(0, command.Level).Draw(d.T, "level")}
 	case 5:
 		return &command.SetIssuer{Issuer: d.pick("issuer", "", "https://a", "https://b"), Fixed: d.flag("fixed")}

@@ -19,29 +19,30 @@ func IsEarlierFormat(err error) bool {
 	return errors.Is(err, format0.ErrFormat0) || errors.Is(err, command.ErrUnreleased)
 }
 
-// SurveyState reads the state in the folder dir without changing a file, and returns how far it has got. The error is one for
-// IsEarlierFormat, or says why the state cannot be read.
-func SurveyState(dir string) (state.Position, error) {
+// SurveyState reads the state in the folder dir without changing a file. It returns the index that the state has reached, and whether
+// the state is so new that the snapshots and the log need no survey. The error is one for IsEarlierFormat, or says why the state
+// cannot be read.
+func SurveyState(dir string) (applied uint64, isSettled bool, err error) {
 	name, err := os.ReadFile(filepath.Join(dir, currentFile))
 	if err != nil {
-		return state.Position{}, err
+		return 0, false, err
 	}
 	db, err := storage.OpenUntouched(filepath.Join(dir, strings.TrimSpace(string(name))))
 	if err != nil {
-		return state.Position{}, err
+		return 0, false, err
 	}
 	defer func() { _ = db.CloseDirty() }() // only read
 
 	rows, err := db.Snapshot()
 	if err != nil {
-		return state.Position{}, err
+		return 0, false, err
 	}
 	defer func() { _ = rows.Close() }()
 	p, err := state.ReadPosition(rows)
 	if p.Counters.Level > 1 {
-		return p, err
+		return p.Applied.Index, true, err
 	}
-	return p, format0.CheckStore(db)
+	return p.Applied.Index, false, format0.CheckStore(db)
 }
 
 // SurveySnapshot is like SurveyState for a snapshot. It reads only the header of one that ends at the index applied or before.

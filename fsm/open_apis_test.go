@@ -26,14 +26,9 @@ func TestAnAPIThatNamesNobodyIsOpenOnlyToTheKeyManagersOfLevel1(t *testing.T) {
 	api := &state.API{Tenant: "default", Subscription: state.Open, EveryKeyManager: true}
 	for name, want := range map[string]bool{"earlier": true, "later": false} {
 		put(name, n.View().KeyManager("default", name).GetGeneration())
-		assert.Equal(t, want, api.IsOpenToClientsOf(n.View().KeyManager("default", name)), name)
+		assert.Equal(t, want, n.View().IsOpenToClientsOf(api, n.View().KeyManager("default", name).GetId()), name)
 	}
 
-	assert.False(t, n.View().AdmitsFewerThanUnnamed(api))
-	api.OpenTo = &state.OpenTo{}
-	assert.True(t, n.View().AdmitsFewerThanUnnamed(api), "an older gateway would admit the clients of the earlier one")
-	api.EveryKeyManager = false
-	assert.False(t, n.View().AdmitsFewerThanUnnamed(api))
 }
 
 func TestAnApplicationIsMarkedWhileItsOwnerIsAPartner(t *testing.T) {

@@ -59,7 +59,7 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
 		return RestoreReport{}, err
 	}
-	if err := cmp.Or(checkNoAPIChange(p.Now), checkNoGroupChange(p.Now)); err != nil {
+	if err := cmp.Or(checkNoMigration(p.Now), checkNoAPIChange(p.Now), checkNoGroupChange(p.Now)); err != nil {
 		return RestoreReport{}, err
 	}
 
@@ -77,6 +77,9 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 		return RestoreReport{}, err
 	}
 	if backup, err = finishGroupChanges(backup); err != nil {
+		return RestoreReport{}, err
+	}
+	if backup, err = migrateBackup(backup, p.Now.Counters().Level); err != nil {
 		return RestoreReport{}, err
 	}
 
@@ -97,7 +100,8 @@ func checkBackupLevel(backup, cluster uint64) error {
 	case backup > command.Level:
 		return fmt.Errorf("a newer release made the backup: it has feature level %d, this binary understands %d; upgrade every node first, or restore a backup from before the upgrade", backup, command.Level)
 	case backup > cluster:
-		return fmt.Errorf("the backup has feature level %d, but the cluster is still at level %d; upgrade every node first, or restore a backup from before the upgrade", backup, cluster)
+		return fmt.Errorf("the backup has feature level %d, but the cluster is still at level %d; %s, or restore a backup from before the upgrade",
+			backup, cluster, command.HowToReach(backup))
 	}
 	return nil
 }
@@ -193,13 +197,8 @@ func (r *restore) run() (err error) {
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.skipLostEvents(max(r.backup.Head(), r.running.Head(), r.plan.Head))
-	r.SetLevel(uint32(r.running.Counters().Level))
-	for _, t := range r.Tenants() { // the backup may be from before feature level 2
-		r.IndexBroughtAudiences(t.GetId())
-	}
 
 	r.copyTables()
-	r.openUsageBooks() // before the APIs of the two sides are merged
 	r.pauseForeignWebhooks()
 	if err := r.keepCluster(); err != nil {
 		return err

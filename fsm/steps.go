@@ -106,6 +106,8 @@ func (s step) run(c command.Command) command.Result {
 		return s.resetClock(c)
 	case *command.SetFeatureLevel:
 		return s.setFeatureLevel(c)
+	case *command.ContinueMigration:
+		return s.continueMigration()
 	case *command.SetIssuer:
 		return s.setIssuer(c)
 	case *command.PutTenant:

@@ -22,6 +22,9 @@ func (s step) undelete(c *command.Undelete) command.Result {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
+	if s.isMigrating() { // the record could miss its turn in both places
+		return reject(command.Busy)
+	}
 	s.isUndeletion = true
 	if e.GetKind() == state.BinAPI {
 		return undeletion{step: s, entry: e}.undeleteAPI(e.GetApi())

@@ -32,7 +32,7 @@ func (p *Pipeline) markOwnToken(x *tokenRequest, scope string) []string {
 
 // inheritUnnamedSecret makes the token c end with any old secret of its parent's clients, if the parent is too old to name one.
 func inheritUnnamedSecret(v *state.View, c, parent *verify.Claims) {
-	if parent.IssuedAt > v.Cluster().GetLevel2At()/1000 {
+	if !v.MayLackSecretMarker(parent.IssuedAt) {
 		return
 	}
 	verify.ForEachTarget(parent, func(kind, client string) bool {

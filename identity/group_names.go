@@ -20,7 +20,7 @@ import (
 func settleGroupNames(
 	ctx context.Context, v *state.View, s *state.UserStore, d *directory.Directory, entry *directory.Entry,
 ) (named []string, err error) {
-	if len(entry.Groups) == 0 || v.Counters().Level < 2 {
+	if len(entry.Groups) == 0 {
 		return nil, nil
 	}
 	old, err := v.User(s.GetTenant(), externalUserID(&ExternalUser{Tenant: s.GetTenant(), Store: s.GetId(), ID: entry.ID}))

@@ -44,7 +44,7 @@ func (s *Sessions) storeLogin(
 	row.UserAgent = a.UserAgent
 	row.Address = a.Address
 	a.recordProvider(row)
-	if a.Provider != "" && a.ProviderLogin == "" && v.Counters().Level >= 2 {
+	if a.Provider != "" && a.ProviderLogin == "" {
 		row.ConfirmedAt = now
 	}
 

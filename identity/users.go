@@ -229,18 +229,6 @@ func errTooManyNames(field, username string, count, limit int) error {
 	return validation.Errorf(field, "the user %s would have %d, and at most %d are allowed; remove some", username, count, limit)
 }
 
-// checkGroupLimit applies the lower limit of a cluster with older nodes, which could not change or disable such a user.
-func checkGroupLimit(v *state.View, next *state.User) error {
-	if next.CountOwnGroups() <= v.GroupLimit() {
-		return nil
-	}
-	old, err := v.User(next.GetTenant(), next.GetId())
-	if err != nil || len(next.GetGroups()) <= len(old.GetGroups()) || next.CountOwnGroups() <= old.CountOwnGroups() {
-		return err
-	}
-	return errTooManyNames("groups", next.GetUsername(), next.CountOwnGroups(), v.GroupLimit())
-}
-
 func badEmail(s string) bool {
 	lacksTwoParts := strings.Count(s, "@") != 1 || strings.HasPrefix(s, "@") || strings.HasSuffix(s, "@")
 	return s != "" && (lacksTwoParts || strings.ContainsAny(s, " \t"))
@@ -399,12 +387,8 @@ func (u *Users) commitUser(ctx context.Context, change *command.PutUser) (*state
 	}
 
 	row, expect := change.GetUser(), change.GetExpect()
-	if err := checkGroupLimit(v, row); err != nil {
-		return nil, err
-	}
 	row.EmailKey = addressKey(row)
 	change.Login = command.LoginFrom(ctx)
-	change.PauseAgents = change.GetPauseAgents() && v.Counters().Level >= 2
 	if change.GetEndLogins() || row.GetDisabled() { // only when revoking, because TokensEnd is slow with many clients
 		change.RevokeUntil = u.cfg.TokensEnd(v, row.GetTenant())
 	}

@@ -310,6 +310,9 @@ func (s *Server) startNode(ctx context.Context) error {
 		},
 		Removed: sync.OnceFunc(func() { close(s.removed) }),
 	}
+	if !s.cfg.Dev && !s.cfg.OpenFeatureLevel {
+		c.Level = command.ClosedLevel
+	}
 	if s.cfg.Join != "" {
 		c.FindMember = findMember(s.cfg.Join)
 	}

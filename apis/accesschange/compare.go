@@ -175,7 +175,9 @@ func (s *version) ruleFor(c caller, who *policy.Caller) subscription.Rule {
 		return rule
 	}
 
-	isOpenTo := func(m *state.KeyManager) bool { return m.GetId() == c.client.KeyManager && s.api.IsOpenToClientsOf(m) }
+	isOpenTo := func(m *state.KeyManager) bool {
+		return m.GetId() == c.client.KeyManager && s.v.IsOpenToClientsOf(s.api, m.GetId())
+	}
 	rule.Required = rule.Required || !slices.ContainsFunc(s.v.KeyManagers(s.id), isOpenTo)
 	return rule
 }

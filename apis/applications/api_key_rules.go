@@ -130,13 +130,6 @@ func (p *KeyApplicant) checkScopes(k *state.APIKey, ofAPIs []string) error {
 	if err != nil {
 		return err
 	}
-	for _, api := range k.GetApis() { // at feature level 1, not all fit into a key that names none
-		found, err := holder.ListScopesAt(api)
-		if err != nil {
-			return err
-		}
-		offered = append(offered, found...)
-	}
 
 	for _, scope := range subtract(k.GetScopes(), offered) {
 		switch err = holder.CheckScope(scope); {

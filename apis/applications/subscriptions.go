@@ -162,14 +162,6 @@ func DescribeGrant(s *state.Subscription) (grantedBy, approver string, at int64)
 	return "rule", "", at / 1000
 }
 
-// ActorFor returns the caller's name for a command that may grant a subscription, or "" while the cluster cannot store it.
-func ActorFor(ctx context.Context, v *state.View) string {
-	if v.Counters().Level < 2 {
-		return ""
-	}
-	return audit.NameActor(ctx)
-}
-
 // DescribeSubscriber is DescribeSubscription for only the members that say whose subscription it is.
 func DescribeSubscriber(v *state.View, s *state.Subscription) SubscriptionInfo {
 	info := SubscriptionInfo{ID: base64.RawURLEncoding.EncodeToString([]byte(s.Name())), API: s.GetApi()}
@@ -282,7 +274,7 @@ func (s *Service) Subscribe(
 
 	c := &command.RequestSubscription{
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,
-		Actor: ActorFor(ctx, v),
+		Actor: audit.NameActor(ctx),
 	}
 	if c.SandboxOnly, err = subscriptions.ParseSubscribedKeyType(api, in.KeyType); err != nil {
 		return out, result, err

@@ -163,11 +163,6 @@ func (l *lane) addUsage(v *state.View, api *state.API, book *state.UsageBook, c 
 	}
 
 	more := &state.Interval{Figures: c.Figures, Models: c.Models}
-	if v.Counters().Level < 2 { // cache writes are a part of the input, so nothing is lost
-		for i := range more.Models {
-			more.Models[i].CacheWrite = 0
-		}
-	}
 	var refusals []*state.LatestRefusal
 	if isNamed {
 		more.Plan = findBilledPlan(api, found, c)
@@ -190,11 +185,10 @@ func (l *lane) addUsage(v *state.View, api *state.API, book *state.UsageBook, c 
 
 func hasUsage(change *state.CountChange) bool { return change.GetHour().Figures() != plans.Figures{} }
 
-// findBilledPlan returns the plan in whose row c belongs. A gateway names none for a refusal, nor one of format 1 for a public operation.
+// findBilledPlan returns the plan in whose row c belongs. A gateway names none for a refusal.
 func findBilledPlan(api *state.API, found *state.Subscription, c *wire.Count) string {
 	plan := cmp.Or(c.UsagePlan, c.Plan)
-	isUnstated := plan == "" && (c.APICreatedAt == 0 || !c.Figures.WasAdmitted())
-	if isUnstated && found.IsActive() {
+	if plan == "" && !c.Figures.WasAdmitted() && found.IsActive() {
 		return api.PlanNameOf(found)
 	}
 	return plan

@@ -200,17 +200,8 @@ func (s *Service) Log(ctx context.Context) error {
 	if t == nil {
 		return nil
 	}
-	v, err := s.cfg.View(ctx, state.Local)
-	if err != nil {
-		return err
-	}
 	for batches := t.sealBatches(); len(batches) > 0; {
 		c := t.buildCommand(batches[0])
-		if v.Counters().Level < 2 { // where all counts belong to the API in use
-			for _, at := range c.GetApis() {
-				at.ApiCreatedAt = 0
-			}
-		}
 		err := s.cfg.Propose.Commit(ctx, c)
 		if errors.As(err, new(command.Reject)) {
 			// Another leader or an earlier attempt has logged some of these reports. The state tells which, and gateways have the rest.

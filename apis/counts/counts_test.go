@@ -71,6 +71,7 @@ func keyOf(caller string) plans.Key {
 func (f *fixture) calls(caller string, n int64) wire.Count {
 	return wire.Count{
 		CountKey: keyOf(caller), Hour: f.now.Unix(), Figures: plans.Figures{Accepted: n}, Plan: "free", Round: f.round, Calls: n,
+		APICreatedAt: f.round,
 	}
 }
 

@@ -113,7 +113,7 @@ func TestRefusalsWithoutAPlanMakeNoRowOfTheirOwn(t *testing.T) {
 	assert.Equal(t, []string{"Shop,,free,PRODUCTION,1,0,3,0,a1,,,,"}, f.statement(0)[1:])
 }
 
-func TestLateReportOfFormat1GoesToTheAPIThatWasCalled(t *testing.T) {
+func TestLateReportGoesToTheAPIThatWasCalled(t *testing.T) {
 	f := newFixture(t)
 	f.node.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Name: "Shop"}})
 	f.report(f.Service, "a", 1, f.calls("app/a1", 1))
@@ -127,6 +127,7 @@ func TestLateReportOfFormat1GoesToTheAPIThatWasCalled(t *testing.T) {
 	require.NoError(t, err)
 	later := f.calls("app/a1", 8)
 	later.Round = api.GetCreatedAt()
+	later.APICreatedAt = api.GetCreatedAt()
 	totals := f.report(f.Service, "a", 3, f.calls("app/a1", 4), later)
 	assert.EqualValues(t, 8, totals.Items[0].Used.MonthCalls)
 

@@ -29,8 +29,6 @@ const (
 	maxSealed = 32
 	// usedUpPage limits the used-up counts in one answer.
 	usedUpPage = 1000
-	// clockSkew allows for the leader's clock being behind the cluster's time.
-	clockSkew = 100 * time.Millisecond
 	// maxClockLead is how far a gateway's clock may be ahead before its counts are moved to the present.
 	maxClockLead = 5 * time.Minute
 )
@@ -307,12 +305,12 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 	}
 	c.Hour = plans.Hour.Start(c.Hour)
 
-	book, err := t.findBook(v, o, c, madeAt)
+	book, err := t.findBook(v, o, c)
 	if book == nil {
 		return err
 	}
 	if o == nil || book != o.book { // a deleted API has no limits to keep
-		if c.Holder != "" || c.APICreatedAt == 0 && !c.Figures.WasAdmitted() { // gateways refuse at its route while it is in the bin
+		if c.Holder != "" {
 			return nil
 		}
 		return b.addUsage(v, nil, book, c, now)
@@ -350,17 +348,10 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 	return b.addUsage(v, o.api, book, c, now)
 }
 
-// findBook returns the book of the API that c was counted at, or nil. inUse has its name now, and may be nil.
-func (t *tally) findBook(v *state.View, inUse *offer, c *wire.Count, madeAt time.Time) (*state.UsageBook, error) {
-	// A gateway of format 1 does not say which API it means. That one is no younger than the count's round, or than the count.
-	latest := min(madeAt.Add(clockSkew).UnixMilli(), plans.Hour.End(c.Hour)*1000)
-	if c.Plan != "" {
-		latest = c.Round
-	}
-	fits := func(book *state.UsageBook) bool {
-		return book.GetApiCreatedAt() == c.APICreatedAt || c.APICreatedAt == 0 && book.GetApiCreatedAt() <= latest
-	}
-	if inUse != nil && fits(inUse.book) {
+// findBook returns the book of the API that c was counted at, or nil. inUse has its name now, and may be nil. A count that
+// does not say which API it means belongs to that one.
+func (t *tally) findBook(v *state.View, inUse *offer, c *wire.Count) (*state.UsageBook, error) {
+	if inUse != nil && (c.APICreatedAt == inUse.book.GetApiCreatedAt() || c.APICreatedAt == 0) {
 		return inUse.book, nil
 	}
 
@@ -375,14 +366,10 @@ func (t *tally) findBook(v *state.View, inUse *offer, c *wire.Count, madeAt time
 			t.books[name] = books
 		}
 	}
-	for _, book := range slices.Backward(books) {
-		if fits(book) {
+	for _, book := range books {
+		if book.GetApiCreatedAt() == c.APICreatedAt {
 			return book, nil
 		}
-	}
-
-	if inUse != nil && c.APICreatedAt == 0 {
-		return inUse.book, nil
 	}
 	return nil, nil
 }

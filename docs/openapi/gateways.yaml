@@ -771,7 +771,6 @@ components:
                 description: The other key managers whose every client may call an open API. If it is missing, they are those that do not require `open_to`
                 properties:
                   key_manager_ids: {type: array, items: {type: integer, format: int64}}
-                  narrower: {type: boolean, description: The API requires `open_to`}
               checks_preflights: {type: boolean, description: 'A preflight needs a token, unless its caller gets only the status and the CORS headers of the answer'}
               plans:
                 type: object

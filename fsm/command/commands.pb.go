@@ -317,6 +317,43 @@ func (x *SetFeatureLevel) GetLevel() uint32 {
 	return 0
 }
 
+// ContinueMigration rewrites the next batch of rows for the cluster's feature level. It does nothing if no migration is under way.
+type ContinueMigration struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContinueMigration) Reset() {
+	*x = ContinueMigration{}
+	mi := &file_fsm_command_commands_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContinueMigration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContinueMigration) ProtoMessage() {}
+
+func (x *ContinueMigration) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContinueMigration.ProtoReflect.Descriptor instead.
+func (*ContinueMigration) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{5}
+}
+
 type SetIssuer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Issuer        string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
@@ -327,7 +364,7 @@ type SetIssuer struct {
 
 func (x *SetIssuer) Reset() {
 	*x = SetIssuer{}
-	mi := &file_fsm_command_commands_proto_msgTypes[5]
+	mi := &file_fsm_command_commands_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +376,7 @@ func (x *SetIssuer) String() string {
 func (*SetIssuer) ProtoMessage() {}
 
 func (x *SetIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[5]
+	mi := &file_fsm_command_commands_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +389,7 @@ func (x *SetIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetIssuer.ProtoReflect.Descriptor instead.
 func (*SetIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{5}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetIssuer) GetIssuer() string {
@@ -379,7 +416,7 @@ type PutTenant struct {
 
 func (x *PutTenant) Reset() {
 	*x = PutTenant{}
-	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	mi := &file_fsm_command_commands_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +428,7 @@ func (x *PutTenant) String() string {
 func (*PutTenant) ProtoMessage() {}
 
 func (x *PutTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	mi := &file_fsm_command_commands_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +441,7 @@ func (x *PutTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTenant.ProtoReflect.Descriptor instead.
 func (*PutTenant) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{6}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutTenant) GetTenant() *state.Tenant {
@@ -432,7 +469,7 @@ type PutClient struct {
 
 func (x *PutClient) Reset() {
 	*x = PutClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[7]
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -444,7 +481,7 @@ func (x *PutClient) String() string {
 func (*PutClient) ProtoMessage() {}
 
 func (x *PutClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[7]
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -457,7 +494,7 @@ func (x *PutClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClient.ProtoReflect.Descriptor instead.
 func (*PutClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{7}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutClient) GetClient() *state.Client {
@@ -486,7 +523,7 @@ type EndLeakedSecrets struct {
 
 func (x *EndLeakedSecrets) Reset() {
 	*x = EndLeakedSecrets{}
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +535,7 @@ func (x *EndLeakedSecrets) String() string {
 func (*EndLeakedSecrets) ProtoMessage() {}
 
 func (x *EndLeakedSecrets) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +548,7 @@ func (x *EndLeakedSecrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndLeakedSecrets.ProtoReflect.Descriptor instead.
 func (*EndLeakedSecrets) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EndLeakedSecrets) GetTenant() string {
@@ -548,7 +585,7 @@ type DeleteClient struct {
 
 func (x *DeleteClient) Reset() {
 	*x = DeleteClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +597,7 @@ func (x *DeleteClient) String() string {
 func (*DeleteClient) ProtoMessage() {}
 
 func (x *DeleteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +610,7 @@ func (x *DeleteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClient.ProtoReflect.Descriptor instead.
 func (*DeleteClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteClient) GetTenant() string {
@@ -625,7 +662,7 @@ type IssueOpaque struct {
 
 func (x *IssueOpaque) Reset() {
 	*x = IssueOpaque{}
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +674,7 @@ func (x *IssueOpaque) String() string {
 func (*IssueOpaque) ProtoMessage() {}
 
 func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +687,7 @@ func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueOpaque.ProtoReflect.Descriptor instead.
 func (*IssueOpaque) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *IssueOpaque) GetHash() []byte {
@@ -701,7 +738,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +750,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +763,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Revoke) GetTenant() string {
@@ -805,7 +842,7 @@ type Consume struct {
 
 func (x *Consume) Reset() {
 	*x = Consume{}
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +854,7 @@ func (x *Consume) String() string {
 func (*Consume) ProtoMessage() {}
 
 func (x *Consume) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +867,7 @@ func (x *Consume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consume.ProtoReflect.Descriptor instead.
 func (*Consume) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Consume) GetTenant() string {
@@ -880,7 +917,7 @@ type PutSigningKey struct {
 
 func (x *PutSigningKey) Reset() {
 	*x = PutSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -892,7 +929,7 @@ func (x *PutSigningKey) String() string {
 func (*PutSigningKey) ProtoMessage() {}
 
 func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -905,7 +942,7 @@ func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSigningKey.ProtoReflect.Descriptor instead.
 func (*PutSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PutSigningKey) GetKey() *state.SigningKey {
@@ -958,7 +995,7 @@ type ReplaceKeys struct {
 
 func (x *ReplaceKeys) Reset() {
 	*x = ReplaceKeys{}
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1007,7 @@ func (x *ReplaceKeys) String() string {
 func (*ReplaceKeys) ProtoMessage() {}
 
 func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1020,7 @@ func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceKeys.ProtoReflect.Descriptor instead.
 func (*ReplaceKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplaceKeys) GetTenant() string {
@@ -1037,7 +1074,7 @@ type RotateSigningKey struct {
 
 func (x *RotateSigningKey) Reset() {
 	*x = RotateSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1086,7 @@ func (x *RotateSigningKey) String() string {
 func (*RotateSigningKey) ProtoMessage() {}
 
 func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1099,7 @@ func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSigningKey.ProtoReflect.Descriptor instead.
 func (*RotateSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RotateSigningKey) GetTenant() string {
@@ -1122,7 +1159,7 @@ type DropSigningKey struct {
 
 func (x *DropSigningKey) Reset() {
 	*x = DropSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1171,7 @@ func (x *DropSigningKey) String() string {
 func (*DropSigningKey) ProtoMessage() {}
 
 func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1184,7 @@ func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSigningKey.ProtoReflect.Descriptor instead.
 func (*DropSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DropSigningKey) GetTenant() string {
@@ -1197,7 +1234,7 @@ type NoteKeySetUse struct {
 
 func (x *NoteKeySetUse) Reset() {
 	*x = NoteKeySetUse{}
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1246,7 @@ func (x *NoteKeySetUse) String() string {
 func (*NoteKeySetUse) ProtoMessage() {}
 
 func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1259,7 @@ func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeySetUse.ProtoReflect.Descriptor instead.
 func (*NoteKeySetUse) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NoteKeySetUse) GetTenant() string {
@@ -1256,7 +1293,7 @@ type PutClusterKey struct {
 
 func (x *PutClusterKey) Reset() {
 	*x = PutClusterKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1305,7 @@ func (x *PutClusterKey) String() string {
 func (*PutClusterKey) ProtoMessage() {}
 
 func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1318,7 @@ func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterKey.ProtoReflect.Descriptor instead.
 func (*PutClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PutClusterKey) GetKey() *state.ClusterKey {
@@ -1308,7 +1345,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1357,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1370,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PutJoinToken) GetHash() []byte {
@@ -1362,7 +1399,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1411,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1424,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Join) GetHash() []byte {
@@ -1420,7 +1457,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1432,7 +1469,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1445,7 +1482,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutNode) GetNode() *state.Node {
@@ -1465,7 +1502,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1514,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1527,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1517,7 +1554,7 @@ type PutGateway struct {
 
 func (x *PutGateway) Reset() {
 	*x = PutGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1566,7 @@ func (x *PutGateway) String() string {
 func (*PutGateway) ProtoMessage() {}
 
 func (x *PutGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1579,7 @@ func (x *PutGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGateway.ProtoReflect.Descriptor instead.
 func (*PutGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutGateway) GetGateway() *state.Gateway {
@@ -1568,7 +1605,7 @@ type DeleteGateway struct {
 
 func (x *DeleteGateway) Reset() {
 	*x = DeleteGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1617,7 @@ func (x *DeleteGateway) String() string {
 func (*DeleteGateway) ProtoMessage() {}
 
 func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1630,7 @@ func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateway.ProtoReflect.Descriptor instead.
 func (*DeleteGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DeleteGateway) GetId() string {
@@ -1613,7 +1650,7 @@ type PutAdminToken struct {
 
 func (x *PutAdminToken) Reset() {
 	*x = PutAdminToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1662,7 @@ func (x *PutAdminToken) String() string {
 func (*PutAdminToken) ProtoMessage() {}
 
 func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1675,7 @@ func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAdminToken.ProtoReflect.Descriptor instead.
 func (*PutAdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PutAdminToken) GetHash() []byte {
@@ -1665,7 +1702,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_fsm_command_commands_proto_msgTypes[26]
+	mi := &file_fsm_command_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1714,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[26]
+	mi := &file_fsm_command_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1727,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RecordBackup) GetBackup() *state.StoredBackup {
@@ -1711,7 +1748,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[27]
+	mi := &file_fsm_command_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1760,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[27]
+	mi := &file_fsm_command_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1773,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{27}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1777,7 +1814,8 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\x03R\x02to\x12\x16\n" +
 	"\x06voters\x18\x02 \x03(\x03R\x06voters:\x11\x88\xb5\x18\x03\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\xc0\xb5\x18\x01\"6\n" +
 	"\x0fSetFeatureLevel\x12\x14\n" +
-	"\x05level\x18\x01 \x01(\rR\x05level:\r\x88\xb5\x18\x04\x92\xb5\x18\x01\x16\xa8\xb5\x18\x02\"D\n" +
+	"\x05level\x18\x01 \x01(\rR\x05level:\r\x88\xb5\x18\x04\x92\xb5\x18\x01\x16\xa8\xb5\x18\x02\"'\n" +
+	"\x11ContinueMigration:\x12\x88\xb5\x18\xc8\x01\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\xc0\xb5\x18\x01\"D\n" +
 	"\tSetIssuer\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x14\n" +
 	"\x05fixed\x18\x02 \x01(\bR\x05fixed:\t\x88\xb5\x18\x05\x92\xb5\x18\x01\x16\"`\n" +
@@ -1904,66 +1942,67 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_fsm_command_commands_proto_goTypes = []any{
 	(*Bootstrap)(nil),          // 0: keyraft.command.v1.Bootstrap
 	(*TermStart)(nil),          // 1: keyraft.command.v1.TermStart
 	(*ReserveKey)(nil),         // 2: keyraft.command.v1.ReserveKey
 	(*ClockAdvance)(nil),       // 3: keyraft.command.v1.ClockAdvance
 	(*SetFeatureLevel)(nil),    // 4: keyraft.command.v1.SetFeatureLevel
-	(*SetIssuer)(nil),          // 5: keyraft.command.v1.SetIssuer
-	(*PutTenant)(nil),          // 6: keyraft.command.v1.PutTenant
-	(*PutClient)(nil),          // 7: keyraft.command.v1.PutClient
-	(*EndLeakedSecrets)(nil),   // 8: keyraft.command.v1.EndLeakedSecrets
-	(*DeleteClient)(nil),       // 9: keyraft.command.v1.DeleteClient
-	(*IssueOpaque)(nil),        // 10: keyraft.command.v1.IssueOpaque
-	(*Revoke)(nil),             // 11: keyraft.command.v1.Revoke
-	(*Consume)(nil),            // 12: keyraft.command.v1.Consume
-	(*PutSigningKey)(nil),      // 13: keyraft.command.v1.PutSigningKey
-	(*ReplaceKeys)(nil),        // 14: keyraft.command.v1.ReplaceKeys
-	(*RotateSigningKey)(nil),   // 15: keyraft.command.v1.RotateSigningKey
-	(*DropSigningKey)(nil),     // 16: keyraft.command.v1.DropSigningKey
-	(*NoteKeySetUse)(nil),      // 17: keyraft.command.v1.NoteKeySetUse
-	(*PutClusterKey)(nil),      // 18: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),       // 19: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),               // 20: keyraft.command.v1.Join
-	(*PutNode)(nil),            // 21: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),         // 22: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),         // 23: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),      // 24: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),      // 25: keyraft.command.v1.PutAdminToken
-	(*RecordBackup)(nil),       // 26: keyraft.command.v1.RecordBackup
-	(*Expire)(nil),             // 27: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),      // 28: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),       // 29: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),   // 30: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),         // 31: keyraft.state.v1.Node
-	(*state.Client)(nil),       // 32: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil),  // 33: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),   // 34: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),    // 35: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),      // 36: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),   // 37: keyraft.state.v1.AdminToken
-	(*state.StoredBackup)(nil), // 38: keyraft.state.v1.StoredBackup
+	(*ContinueMigration)(nil),  // 5: keyraft.command.v1.ContinueMigration
+	(*SetIssuer)(nil),          // 6: keyraft.command.v1.SetIssuer
+	(*PutTenant)(nil),          // 7: keyraft.command.v1.PutTenant
+	(*PutClient)(nil),          // 8: keyraft.command.v1.PutClient
+	(*EndLeakedSecrets)(nil),   // 9: keyraft.command.v1.EndLeakedSecrets
+	(*DeleteClient)(nil),       // 10: keyraft.command.v1.DeleteClient
+	(*IssueOpaque)(nil),        // 11: keyraft.command.v1.IssueOpaque
+	(*Revoke)(nil),             // 12: keyraft.command.v1.Revoke
+	(*Consume)(nil),            // 13: keyraft.command.v1.Consume
+	(*PutSigningKey)(nil),      // 14: keyraft.command.v1.PutSigningKey
+	(*ReplaceKeys)(nil),        // 15: keyraft.command.v1.ReplaceKeys
+	(*RotateSigningKey)(nil),   // 16: keyraft.command.v1.RotateSigningKey
+	(*DropSigningKey)(nil),     // 17: keyraft.command.v1.DropSigningKey
+	(*NoteKeySetUse)(nil),      // 18: keyraft.command.v1.NoteKeySetUse
+	(*PutClusterKey)(nil),      // 19: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),       // 20: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),               // 21: keyraft.command.v1.Join
+	(*PutNode)(nil),            // 22: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),         // 23: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),         // 24: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),      // 25: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),      // 26: keyraft.command.v1.PutAdminToken
+	(*RecordBackup)(nil),       // 27: keyraft.command.v1.RecordBackup
+	(*Expire)(nil),             // 28: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),      // 29: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),       // 30: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),   // 31: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),         // 32: keyraft.state.v1.Node
+	(*state.Client)(nil),       // 33: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil),  // 34: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),   // 35: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),    // 36: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),      // 37: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),   // 38: keyraft.state.v1.AdminToken
+	(*state.StoredBackup)(nil), // 39: keyraft.state.v1.StoredBackup
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	28, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	29, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	30, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	31, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	29, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	32, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	33, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	34, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	34, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
-	30, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
-	30, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	35, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	31, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	31, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	36, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	37, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	38, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
+	29, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	30, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	31, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	32, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	30, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	33, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	34, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	35, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	35, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	31, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	31, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	36, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	32, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	32, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	37, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	38, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	39, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -1983,7 +2022,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

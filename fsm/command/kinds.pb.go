@@ -138,6 +138,7 @@ const (
 	KindContinueAPIChange        Kind = 137
 	KindReleaseHolders           Kind = 160
 	KindEndLeakedSecrets         Kind = 165
+	KindContinueMigration        Kind = 200
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -274,6 +275,7 @@ func (*RecordWebhookProgress) Kind() Kind    { return KindRecordWebhookProgress 
 func (*ContinueAPIChange) Kind() Kind        { return KindContinueAPIChange }
 func (*ReleaseHolders) Kind() Kind           { return KindReleaseHolders }
 func (*EndLeakedSecrets) Kind() Kind         { return KindEndLeakedSecrets }
+func (*ContinueMigration) Kind() Kind        { return KindContinueMigration }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -546,6 +548,8 @@ func newPayload(k Kind) Command {
 		return &ReleaseHolders{}
 	case KindEndLeakedSecrets:
 		return &EndLeakedSecrets{}
+	case KindContinueMigration:
+		return &ContinueMigration{}
 	}
 	return nil
 }

@@ -2,14 +2,29 @@ package command
 
 import (
 	"errors"
+	"sync"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // Level is the highest feature level that this binary supports. A level is a version of the commands and of the
 // rules that apply them. The leader raises the cluster to a level once all members support it (ADR 16).
-const Level = 2
+const Level = 3
+
+// ClosedLevel is the highest level whose format is recorded. A level rises only once, so only a cluster for development or tests
+// goes beyond it.
+const ClosedLevel = 2
+
+// ServedLevel is the lowest level at which this binary serves requests. It replays the logs of the levels below.
+const ServedLevel = 2
+
+// HowToReach returns the advice for an operator whose cluster lacks a level that this binary supports.
+func HowToReach(level uint64) string {
+	if level > ClosedLevel {
+		return "upgrade every node first; that level is not final yet, so a cluster gets it only with --dev or open_feature_level"
+	}
+	return "upgrade every node first"
+}
 
 // levelStart holds the lowest numbers that a feature level gives to its commands, and to its new fields in any
 // message. A released level gets no further numbers.
@@ -21,7 +36,7 @@ type levelStart struct {
 // levelTable lists the levels from 1 on.
 type levelTable []levelStart
 
-var levels = [Level]levelStart{{kind: 1, field: 1}, {kind: 150, field: 200}}
+var levels = [Level]levelStart{{kind: 1, field: 1}, {kind: 150, field: 200}, {kind: 200, field: 1000}}
 
 // The texts of these errors end a message.
 var (
@@ -35,8 +50,24 @@ var (
 
 // LevelOf returns the feature level that a cluster must have reached before a node proposes c: the highest level
 // of its kind, of the fields that are set, and of the command that it wraps. A node of a lower level would halt on
-// c. It uses reflection, so call it only while the cluster is below Level.
+// c. It uses reflection, so ask FitsLevel first.
 func LevelOf(c Command) uint64 { return levelTable(levels[:]).ofCommand(c) }
+
+// FitsLevel reports whether LevelOf(c) is at most level. It looks into c only if some command of its kind could need more.
+func FitsLevel(c Command, level uint64) bool {
+	if level >= Level {
+		return true
+	}
+	highest, isKnown := highestLevels.Load(c.Kind())
+	if !isKnown {
+		highest = max(KindLevel(c.Kind()), levelTable(levels[:]).ofSchema(c.ProtoReflect().Descriptor(), map[protoreflect.FullName]bool{}))
+		highestLevels.Store(c.Kind(), highest)
+	}
+	return highest.(uint64) <= level && c.Kind() != KindAudited || LevelOf(c) <= level
+}
+
+// highestLevels holds the level that a command of a Kind has with all its fields set.
+var highestLevels sync.Map
 
 // KindLevel returns the feature level that has introduced the command kind k.
 func KindLevel(k Kind) uint64 { return levelTable(levels[:]).ofKind(k) }
@@ -49,9 +80,6 @@ func MessageLevel(m protoreflect.Message) uint64 { return levelTable(levels[:]).
 
 func (t levelTable) ofCommand(c Command) uint64 {
 	level := max(t.ofKind(c.Kind()), t.ofMessage(c.ProtoReflect()))
-	if c.Kind() == KindPutUser && proto.Size(c) > MaxCommand { // a node of level 1 takes none that large
-		level = max(level, 2)
-	}
 	if a, ok := c.(*Audited); ok {
 		level = max(level, t.ofKind(Kind(a.GetOf())))
 		if inner, err := a.DecodeInner(); err == nil {
@@ -92,5 +120,19 @@ func (t levelTable) ofMessage(m protoreflect.Message) uint64 {
 		}
 		return true
 	})
+	return level
+}
+
+// ofSchema is ofMessage for a message that has all fields. seen holds the types that are already counted.
+func (t levelTable) ofSchema(m protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) uint64 {
+	level := uint64(1)
+	seen[m.FullName()] = true
+	for i := range m.Fields().Len() {
+		f := m.Fields().Get(i)
+		level = max(level, t.ofField(f.Number()))
+		if f.Message() != nil && !seen[f.Message().FullName()] {
+			level = max(level, t.ofSchema(f.Message(), seen))
+		}
+	}
 	return level
 }

@@ -35,3 +35,17 @@ func TestACommandHasTheHighestLevelOfItsParts(t *testing.T) {
 		assert.Equal(t, c.want, madeUp.ofCommand(c.Command), name)
 	}
 }
+
+func TestFitsLevelAgreesWithLevelOf(t *testing.T) {
+	t.Parallel()
+	migrating := &Bootstrap{Cluster: &state.Cluster{Migration: &state.Migration{}}}
+	audited, err := WithAudit("acme", []byte(`{"actor":"ops"}`), migrating)
+	require.NoError(t, err)
+
+	for _, c := range []Command{&Bootstrap{}, migrating, audited, &ContinueMigration{}, &IssueOpaque{}, &ReleaseHolders{}} {
+		for level := uint64(1); level <= Level; level++ {
+			assert.Equal(t, LevelOf(c) <= level, FitsLevel(c, level), "%T at level %d", c, level)
+		}
+	}
+	assert.False(t, FitsLevel(audited, 2))
+}

@@ -239,6 +239,9 @@ func (b *Batch) PutInBin(e *BinEntry, parts []*BinPart) {
 	}
 }
 
+// RewriteInBin stores another form of an entry's record. The entry keeps its parts and its expiry.
+func (b *Batch) RewriteInBin(e *BinEntry) { b.set(e.key(tableBin), encode(e), nil) }
+
 func (e *BinEntry) partKey(encoded []byte) []byte {
 	hash := sha256.Sum256(encoded)
 	return storage.Key(tableBinParts, e.GetTenant(), e.GetKind(), e.KeyInBin(), string(hash[:16]))

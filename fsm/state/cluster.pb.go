@@ -35,6 +35,7 @@ type Cluster struct {
 	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"` // an operator set the issuer, so a restart does not change it
 	ResealedAt    int64                  `protobuf:"varint,18,opt,name=resealed_at,json=resealedAt,proto3" json:"resealed_at,omitempty"`   // when the stored keys were last encrypted anew; 0: never
 	Level2At      int64                  `protobuf:"varint,240,opt,name=level2_at,json=level2At,proto3" json:"level2_at,omitempty"`        // when it rose to feature level 2; 0: it has not, or began there
+	Migration     *Migration             `protobuf:"bytes,1000,opt,name=migration,proto3" json:"migration,omitempty"`                      // while rows are being rewritten for its feature level
 	// Backups and restores.
 	LastBackup          *StoredBackup `protobuf:"bytes,8,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"` // the newest, whoever stored it
 	LastScheduledBackup *StoredBackup `protobuf:"bytes,9,opt,name=last_scheduled_backup,json=lastScheduledBackup,proto3" json:"last_scheduled_backup,omitempty"`
@@ -142,6 +143,13 @@ func (x *Cluster) GetLevel2At() int64 {
 		return x.Level2At
 	}
 	return 0
+}
+
+func (x *Cluster) GetMigration() *Migration {
+	if x != nil {
+		return x.Migration
+	}
+	return nil
 }
 
 func (x *Cluster) GetLastBackup() *StoredBackup {
@@ -981,11 +989,64 @@ func (x *Answered) GetExpiresAt() int64 {
 	return 0
 }
 
+// Migration says how far the rows are rewritten for the cluster's feature level.
+type Migration struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rewrite       uint32                 `protobuf:"varint,1000,opt,name=rewrite,proto3" json:"rewrite,omitempty"` // the position in that level's list
+	After         []byte                 `protobuf:"bytes,1001,opt,name=after,proto3" json:"after,omitempty"`      // the key of the last row so far
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Migration) Reset() {
+	*x = Migration{}
+	mi := &file_fsm_state_cluster_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Migration) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Migration) ProtoMessage() {}
+
+func (x *Migration) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_cluster_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Migration.ProtoReflect.Descriptor instead.
+func (*Migration) Descriptor() ([]byte, []int) {
+	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Migration) GetRewrite() uint32 {
+	if x != nil {
+		return x.Rewrite
+	}
+	return 0
+}
+
+func (x *Migration) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
 var File_fsm_state_cluster_proto protoreflect.FileDescriptor
 
 const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\x98\x06\n" +
+	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xd4\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1000,7 +1061,8 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\fissuer_fixed\x18\a \x01(\bR\vissuerFixed\x12\x1f\n" +
 	"\vresealed_at\x18\x12 \x01(\x03R\n" +
 	"resealedAt\x12\x1c\n" +
-	"\tlevel2_at\x18\xf0\x01 \x01(\x03R\blevel2At\x12?\n" +
+	"\tlevel2_at\x18\xf0\x01 \x01(\x03R\blevel2At\x12:\n" +
+	"\tmigration\x18\xe8\a \x01(\v2\x1b.keyraft.state.v1.MigrationR\tmigration\x12?\n" +
 	"\vlast_backup\x18\b \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\n" +
 	"lastBackup\x12R\n" +
 	"\x15last_scheduled_backup\x18\t \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x13lastScheduledBackup\x12\x1f\n" +
@@ -1098,7 +1160,10 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\x04body\x18\x01 \x01(\fR\x04body\x12\x16\n" +
 	"\x06result\x18\x02 \x01(\fR\x06result\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x03 \x01(\x03R\texpiresAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"expires_at\x18\x03 \x01(\x03R\texpiresAt\"=\n" +
+	"\tMigration\x12\x19\n" +
+	"\arewrite\x18\xe8\a \x01(\rR\arewrite\x12\x15\n" +
+	"\x05after\x18\xe9\a \x01(\fR\x05afterB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_cluster_proto_rawDescOnce sync.Once
@@ -1112,7 +1177,7 @@ func file_fsm_state_cluster_proto_rawDescGZIP() []byte {
 	return file_fsm_state_cluster_proto_rawDescData
 }
 
-var file_fsm_state_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_fsm_state_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_fsm_state_cluster_proto_goTypes = []any{
 	(*Cluster)(nil),      // 0: keyraft.state.v1.Cluster
 	(*StoredBackup)(nil), // 1: keyraft.state.v1.StoredBackup
@@ -1124,20 +1189,22 @@ var file_fsm_state_cluster_proto_goTypes = []any{
 	(*ClusterKey)(nil),   // 7: keyraft.state.v1.ClusterKey
 	(*AdminToken)(nil),   // 8: keyraft.state.v1.AdminToken
 	(*Answered)(nil),     // 9: keyraft.state.v1.Answered
-	(*Tenant)(nil),       // 10: keyraft.state.v1.Tenant
+	(*Migration)(nil),    // 10: keyraft.state.v1.Migration
+	(*Tenant)(nil),       // 11: keyraft.state.v1.Tenant
 }
 var file_fsm_state_cluster_proto_depIdxs = []int32{
-	1,  // 0: keyraft.state.v1.Cluster.last_backup:type_name -> keyraft.state.v1.StoredBackup
-	1,  // 1: keyraft.state.v1.Cluster.last_scheduled_backup:type_name -> keyraft.state.v1.StoredBackup
-	2,  // 2: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
-	3,  // 3: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
-	10, // 4: keyraft.state.v1.Cluster.removed_tenants:type_name -> keyraft.state.v1.Tenant
-	6,  // 5: keyraft.state.v1.JoinToken.maker:type_name -> keyraft.state.v1.CallerToken
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	10, // 0: keyraft.state.v1.Cluster.migration:type_name -> keyraft.state.v1.Migration
+	1,  // 1: keyraft.state.v1.Cluster.last_backup:type_name -> keyraft.state.v1.StoredBackup
+	1,  // 2: keyraft.state.v1.Cluster.last_scheduled_backup:type_name -> keyraft.state.v1.StoredBackup
+	2,  // 3: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
+	3,  // 4: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
+	11, // 5: keyraft.state.v1.Cluster.removed_tenants:type_name -> keyraft.state.v1.Tenant
+	6,  // 6: keyraft.state.v1.JoinToken.maker:type_name -> keyraft.state.v1.CallerToken
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_cluster_proto_init() }
@@ -1153,7 +1220,7 @@ func file_fsm_state_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_cluster_proto_rawDesc), len(file_fsm_state_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

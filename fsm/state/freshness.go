@@ -14,6 +14,7 @@ type Freshness struct {
 	level    freshness
 	since    uint64
 	anyClock bool
+	anyLevel bool
 	prompt   bool
 }
 
@@ -40,6 +41,9 @@ var (
 	// LinearizableAnyClock is Linearizable, but also works while the node's clock or the cluster time is
 	// wrong. Only the request that corrects the cluster time uses it.
 	LinearizableAnyClock = Freshness{level: linearizable, anyClock: true}
+	// LinearizableAnyLevel is Linearizable, but also works while the cluster's feature level is too old to be served. Only the
+	// removal of a member uses it, since that may be what lets the level rise.
+	LinearizableAnyLevel = Freshness{level: linearizable, anyLevel: true}
 )
 
 // Monotonic returns a Freshness that requires a node to have applied the event with sequence number since. A
@@ -57,6 +61,9 @@ func (f Freshness) IsStale() bool { return f.level == stale }
 
 // NeedsClock reports whether a node must refuse the read while its clock or the cluster time is wrong.
 func (f Freshness) NeedsClock() bool { return f.level != stale && !f.anyClock }
+
+// NeedsLevel reports whether a node must refuse the read while the cluster's feature level is too old to be served.
+func (f Freshness) NeedsLevel() bool { return f.level != stale && !f.anyLevel }
 
 // MinHead returns the sequence number of the event that a node must have applied before it serves the read.
 // ok is false if f sets no such minimum.

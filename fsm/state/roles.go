@@ -80,7 +80,7 @@ func (v *View) HoldsRole(user *User, role string) bool {
 		if !p.ReadsRolesAs(user.GetRoleSource()) {
 			return false
 		}
-		if p.RolesByName != nil && !p.GetRolesByName() && !slices.Contains(user.GetMappedRoles(), role) {
+		if p.refusesRolesByName() && !slices.Contains(user.GetMappedRoles(), role) {
 			return false
 		}
 	}

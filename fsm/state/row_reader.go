@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -164,4 +165,18 @@ func readRecord[T any, P recordPointer[T]](b *Batch, key []byte) P {
 func (b *Batch) readString(key []byte) string {
 	raw, _ := b.get(key)
 	return string(raw)
+}
+
+// RowAfter returns the first row of a table behind the key after, which may be nil. The key is nil behind the last row. It sees the
+// batch's own writes.
+func (b *Batch) RowAfter(t *Table, after []byte) (key, value []byte) {
+	lower := []byte{t.Number}
+	if len(after) > 0 {
+		lower = append(bytes.Clone(after), 0)
+	}
+	abortOn(b.w.Scan(lower, []byte{t.Number + 1}, func(k, v []byte) error {
+		key, value = bytes.Clone(k), bytes.Clone(v)
+		return storage.ErrStop
+	}))
+	return key, value
 }

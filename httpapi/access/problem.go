@@ -132,8 +132,8 @@ func rejectProblem(r command.Reject) error {
 	case command.Stale:
 		return ConflictError("conflict", "", "the record was changed concurrently; read it and try again")
 	case command.Busy:
-		return ConflictError("conflict", "", "an earlier change of the API, or of another version of it, has yet to reach all subscribers; "+
-			"try again in a few seconds")
+		return ConflictError("conflict", "", "an earlier change, such as one of this API or of another version of it, has yet to reach all "+
+			"subscribers and other records; try again in a few seconds")
 	case command.KeyReused:
 		return httpapi.NewProblem(fasthttp.StatusUnprocessableEntity, KeyReused, "Idempotency-Key", "the key was used for another request; use a new key for each request")
 	case command.EpochChanged:

@@ -31,7 +31,7 @@ type catalogueSettings struct {
 func catalogueSettingsOf(s *state.API) catalogueSettings {
 	return catalogueSettings{
 		Visibility: cmp.Or(s.GetVisibility(), state.VisibleToAll), VisibleRoles: s.GetVisibleRoles(), DocumentationURL: s.GetDocumentationUrl(),
-		ContactName: s.GetContactName(), ContactEmail: s.GetContactEmail(), ContactURL: s.GetContactUrl(), Partners: s.GetPartners(),
+		ContactName: s.GetContactName(), ContactEmail: s.GetContactEmail(), ContactURL: s.GetContactUrl(), Partners: s.IsOpenToPartners(),
 		Title: s.GetTitle(), PublicDocs: s.GetPublicDocs(),
 	}
 }
@@ -73,7 +73,7 @@ func (in *apiBody) checkCatalogueSettings() error {
 		return invalidField("visibility", "every key can call an open API, so hiding it would protect nothing; show it to all, or require a subscription")
 	case in.PublicDocs && in.Visibility != state.VisibleToAll:
 		return invalidField("public_docs", "an API that everybody can read cannot be hidden; set visibility to all, or turn this off")
-	case in.PublicDocs && !in.Partners && (in.Subscription != state.Open || !in.hasFormerDefaults):
+	case in.PublicDocs && !in.Partners:
 		return invalidField("public_docs", "those who read it would not find it after signing up; turn on partners too, or turn this off")
 	case len(in.Title) > maxNameLength || strings.ContainsFunc(in.Title, unicode.IsControl):
 		return invalidField("title", "at most %d bytes without control characters", maxNameLength)

@@ -36,7 +36,7 @@ func (r *request) checkKeepsDraft(stored, next *state.API) error {
 	}
 
 	rule := r.view.Counters().DraftRule(false)
-	if isConfirmed || rule == state.DraftInParts || !r.caller.IsAdmin() || !stored.LosesDraftBy(next, rule) {
+	if isConfirmed || !r.caller.IsAdmin() || !stored.LosesDraftBy(next, rule) {
 		return nil
 	}
 
@@ -47,7 +47,7 @@ func (r *request) checkKeepsDraft(stored, next *state.API) error {
 
 // hasBackendCredential reports whether a gateway on record gives a credential to a backend of the API, which may be nil.
 func hasBackendCredential(v *state.View, api *state.API) (bool, error) {
-	if api == nil || v.Counters().Level < 2 {
+	if api == nil {
 		return false, nil
 	}
 
@@ -186,8 +186,7 @@ func listWaitingChanges(v *state.View, s *state.API) []apiimport.Change {
 			changes = appendChange(changes, "setting", "owner of "+name, before["owner"], after["owner"])
 		}
 	}
-	namesWebSockets := command.MessageLevel(s.ProtoReflect()) > 1 // in a record of level 1, every public operation takes them
-	before, after = operationsAsTexts(inForce, namesWebSockets), operationsAsTexts(written, namesWebSockets)
+	before, after = operationsAsTexts(inForce), operationsAsTexts(written)
 	for _, name := range keysOfBoth(before, after) {
 		changes = appendChange(changes, "operation", name, before[name], after[name])
 	}
@@ -242,7 +241,7 @@ func settingsAsTexts(v *state.View, s *state.API) map[string]string {
 }
 
 // operationsAsTexts returns who may call each operation of an API.
-func operationsAsTexts(s *state.API, namesWebSockets bool) map[string]string {
+func operationsAsTexts(s *state.API) map[string]string {
 	texts := map[string]string{}
 	for _, o := range s.GetOperations() {
 		name := cmp.Or(o.GetMethod(), "*") + " " + o.GetPath()
@@ -259,7 +258,7 @@ func operationsAsTexts(s *state.API, namesWebSockets bool) map[string]string {
 		if rate := o.GetRatePerAddress(); rate != nil {
 			texts[name] += fmt.Sprintf(" (%d per %s for each address)", rate.GetLimit(), rate.GetPer())
 		}
-		if namesWebSockets && o.GetPublic() && !o.GetNoWebsocket() {
+		if o.GetPublic() && !o.GetNoWebsocket() {
 			texts[name] += " (also WebSockets)"
 		}
 		if o.GetWithoutSlash() {

@@ -315,7 +315,6 @@ func (x *apiImport) planAPI() error {
 	if following := body.findFollowingAddress(x.old); following != "" && x.in.Address == "" {
 		merged.Changes = append(merged.Changes, setChosen("address", &body.Address, &following)...)
 	}
-	body.dropImpliedPartners(*cmp.Or(x.in.Subscription, &body.Subscription))
 	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes), x.chooseOpenTo(&body),
 		setChosen("any_audience", &body.AnyAudience, x.in.AnyAudience),
 		setChosen("subscription", &body.Subscription, x.in.Subscription),
@@ -613,7 +612,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	for _, r := range d.Operations {
 		operation := apiOperation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
-			WebSocket: b.showPermission(r.NoWebSocket || !r.Public), WithoutSlash: r.WithoutSlash, BeyondBudget: r.BeyondBudget,
+			WebSocket: showPermission(r.NoWebSocket || !r.Public), WithoutSlash: r.WithoutSlash, BeyondBudget: r.BeyondBudget,
 		}
 		if r.RatePerAddress.IsSet() {
 			operation.RatePerAddress = &r.RatePerAddress

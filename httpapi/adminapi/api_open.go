@@ -15,58 +15,33 @@ type openSettings struct {
 	AnyAudience bool     `json:"any_audience,omitempty"` // not stored, since it follows from OpenTo and the audience
 
 	openTo *state.OpenTo // OpenTo, resolved during validation
-	// impliesPartners means that the member partners is true only because the API is state.API.IsOpenUnnamed.
-	impliesPartners bool
+	// The record that these replace, which may be nil, and the view that it is from.
+	old  *state.API
+	view *state.View
 }
 
-// keepsFormerDefaults reports whether a node of format 1 may still be in the cluster. Until that is over, an API neither shows nor gets
-// the members of feature level 2 by default, so that every node reads and writes it alike.
-func keepsFormerDefaults(v *state.View) bool { return v.Counters().Level < 2 }
-
-// showOpenTo fills in openSettings. An API that names nobody shows those whom it admits, as if it had named them.
+// showOpenTo fills in openSettings.
 func (b *apiBody) showOpenTo(v *state.View, s *state.API) {
-	b.openTo = s.GetOpenTo()
-	if b.hasFormerDefaults {
-		return
-	}
-
-	b.OpenTo = listOpenTo(v, s)
+	b.openSettings = openSettings{OpenTo: listOpenTo(v, s), openTo: v.OpenToOf(s), old: s, view: v}
 	b.AnyAudience = len(b.OpenTo) > 0 && len(s.GetAudience()) == 0
-	b.impliesPartners = s.IsOpenUnnamed() && !s.GetPartners()
-	b.Partners = s.IsOpenToPartners()
 }
 
 // listOpenTo returns the names of the key managers whose every client may call an API.
 func listOpenTo(v *state.View, s *state.API) (names []string) {
-	for _, ref := range s.GetOpenTo().GetKeyManagers() {
+	for _, ref := range v.OpenToOf(s).GetKeyManagers() {
 		if v.HasKeyManager(s.GetTenant(), ref) {
 			names = append(names, ref.GetName())
 		}
 	}
-	if !s.IsOpenUnnamed() {
-		return names
-	}
-
-	for _, m := range v.KeyManagers(s.GetTenant()) {
-		if s.IsOpenToClientsOf(m) {
-			names = append(names, m.GetName())
-		}
-	}
 	return names
-}
-
-// dropImpliedPartners keeps an API that stops being open from being opened to partners by a value that nobody has chosen.
-func (b *apiBody) dropImpliedPartners(subscription string) {
-	if b.impliesPartners && subscription != state.Open {
-		b.Partners = false
-	}
 }
 
 // checkOpenTo validates openSettings, after the key managers. old is the caller's version of the stored API, or nil.
 func (r *request) checkOpenTo(old *state.API, in *apiBody) error {
 	before := listOpenTo(r.view, old)
 	in.openTo = nil
-	in.impliesPartners = false
+	in.old = old
+	in.view = r.view
 	if in.Subscription != state.Open { // closing an API takes no second change
 		if len(in.OpenTo) > 0 && !slices.Equal(in.OpenTo, before) && in.Succeeds == "" {
 			return invalidField("open_to", "this counts only at an open API; set subscription to open, or subscribe these clients")
@@ -83,17 +58,9 @@ func (r *request) checkOpenTo(old *state.API, in *apiBody) error {
 			"give the API an audience, or set any_audience")
 	}
 
-	// A write that says what a record without OpenTo means leaves it so. It then makes no draft, and older gateways go on serving it.
-	unnamed := &state.API{Tenant: r.tenant, Subscription: state.Open, EveryKeyManager: in.KeyManagers == nil, KeyManagers: in.refs}
-	meansSame := slices.Equal(slices.Sorted(slices.Values(in.OpenTo)), slices.Sorted(slices.Values(listOpenTo(r.view, unnamed))))
-	switch {
-	case in.hasFormerDefaults && (in.OpenTo == nil || meansSame):
-	case old.IsOpenUnnamed() && meansSame && in.Partners:
-		in.impliesPartners = !old.GetPartners()
-	case old.GetOpenTo() != nil && slices.Equal(in.OpenTo, before): // a deleted key manager counts again if it comes back
-		in.openTo = old.GetOpenTo()
-	default:
-		in.openTo = &state.OpenTo{KeyManagers: named}
+	in.openTo = &state.OpenTo{KeyManagers: named}
+	if kept := r.view.OpenToOf(old); kept != nil && slices.Equal(in.OpenTo, before) { // a deleted key manager counts again if it comes back
+		in.openTo = kept
 	}
 	return nil
 }
@@ -121,20 +88,12 @@ func (r *request) resolveOpenTo(in *apiBody, before []string) (named []*state.Ke
 	return named, nil
 }
 
-// showPermission returns the member for a stored restriction whose absence is the former default. It is nil unless it is true.
-func (b *apiBody) showPermission(isRestricted bool) *bool {
-	if isRestricted || b.hasFormerDefaults {
+// showPermission returns the member for a stored restriction. It is nil unless it is true.
+func showPermission(isRestricted bool) *bool {
+	if isRestricted {
 		return nil
 	}
 	return new(true)
-}
-
-// storeRestriction reverses showPermission.
-func (b *apiBody) storeRestriction(permission *bool) bool {
-	if permission == nil {
-		return !b.hasFormerDefaults
-	}
-	return !*permission
 }
 
 // chooseOpenTo applies the open_to of an import's request, if it has one, and returns the change.

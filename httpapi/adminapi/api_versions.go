@@ -89,10 +89,9 @@ func copyForNextVersion(v *state.View, earlier *state.API) (apiBody, error) {
 // planNextVersion returns the members of a new version: those that were sent, and else those of the earlier one. Its context and
 // its address follow its version, if they had the earlier one's.
 func planNextVersion(v *state.View, earlier *state.API, sent access.Document) (access.Document, error) {
-	var version, path, succeeds, subscription string
+	var version, path, succeeds string
 	_ = json.Unmarshal(sent["version"], &version) // the creation refuses other types
 	_ = json.Unmarshal(sent["context"], &path)
-	_ = json.Unmarshal(sent["subscription"], &subscription)
 	_ = json.Unmarshal(sent["succeeds"], &succeeds)
 	if sent["succeeds"] != nil && succeeds != earlier.GetName() {
 		return nil, invalidField("succeeds", "a new version succeeds the API that it is made from; leave this out")
@@ -102,7 +101,6 @@ func planNextVersion(v *state.View, earlier *state.API, sent access.Document) (a
 	if err != nil {
 		return nil, err
 	}
-	body.dropImpliedPartners(cmp.Or(subscription, body.Subscription))
 	body.Version = cmp.Or(version, body.Version)
 	body.Context = cmp.Or(path, replaceSegment(body.Context, earlier.GetVersion(), body.Version))
 	if earlier.IsMCP() && earlier.GetContext() == contextOf(earlier.GetAudience()[0]) {

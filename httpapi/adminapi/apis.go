@@ -65,7 +65,6 @@ type apiBody struct {
 
 	documentation *state.APIDocumentation // set during validation; nil keeps the stored one
 
-	hasFormerDefaults bool // see keepsFormerDefaults; set during validation
 }
 
 type apiOperation struct {
@@ -91,14 +90,13 @@ type apiOperation struct {
 // apiCollection returns the APIs as the caller of one request reads and writes them.
 func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var before *state.API // the version that is replaced
-	var disables, dropsDocument, namesPartners, namesAddress bool
+	var disables, dropsDocument, namesAddress bool
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
 		updateQuery: []string{discardDraftParam},
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
 			dropsDocument = string(sent["openapi"]) == "null"
-			namesPartners = sent["partners"] != nil
 			namesAddress = sent["address"] != nil
 			return nil
 		},
@@ -115,9 +113,6 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			if dropsDocument {
 				in.documentation = &state.APIDocumentation{}
 				in.lastImport = &state.APIImport{}
-			}
-			if !namesPartners && before.IsOpenUnnamed() && in.Subscription != state.Open { // see dropImpliedPartners
-				in.Partners = in.Partners && before.GetPartners()
 			}
 			if following := in.findFollowingAddress(r.ownVersion(before)); following != "" && namesAddress {
 				r.warnings = append(r.warnings, "address: it still has the former context; unless a proxy rewrites the path, set it to "+following)
@@ -247,7 +242,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	enabled := !s.GetDisabled()
 	b := apiBody{
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
-		Description: s.GetDescription(), Address: s.GetAddress(), hasFormerDefaults: keepsFormerDefaults(v),
+		Description: s.GetDescription(), Address: s.GetAddress(),
 	}
 	if findPredecessor(v, s) != nil { // otherwise an export could not be applied
 		b.Succeeds = s.GetSucceeds()
@@ -260,8 +255,8 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	b.backendSettings = backendSettingsOf(s)
 	b.catalogueSettings = catalogueSettingsOf(s)
 	b.showOpenTo(v, s)
-	b.PassIdentity = b.showPermission(s.GetHidesCaller())
-	b.originSettings = originSettings{s.GetAllowedOrigins(), s.GetAllowCookies(), b.showPermission(s.GetChecksPreflights())}
+	b.PassIdentity = showPermission(s.GetHidesCaller())
+	b.originSettings = originSettings{s.GetAllowedOrigins(), s.GetAllowCookies(), showPermission(s.GetChecksPreflights())}
 	b.planSettings = planSettings{s.GetPlans(), s.GetDefaultPlan()}
 
 	var deleted []string
@@ -273,7 +268,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	for _, x := range s.GetOperations() {
 		b.Operations = append(b.Operations, apiOperation{
 			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
-			showLimit(x.GetRatePerAddress()), b.showPermission(x.GetNoWebsocket() || !x.GetPublic()), x.GetWithoutSlash(), x.GetBeyondBudget(),
+			showLimit(x.GetRatePerAddress()), showPermission(x.GetNoWebsocket() || !x.GetPublic()), x.GetWithoutSlash(), x.GetBeyondBudget(),
 			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
@@ -309,15 +304,15 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s.KeyHeader = b.KeyHeader
 	s.KeyQuery = b.KeyQuery
 	b.storeBackendSettings(s)
-	s.HidesCaller = b.storeRestriction(b.PassIdentity)
+	s.HidesCaller = !isTrue(b.PassIdentity, false)
 	b.storeCatalogueSettings(s)
-	s.Partners = b.Partners && !b.impliesPartners
+	s.Partners = b.Partners
 	s.OpenTo = b.openTo
 	s.DeprecatedAt = b.deprecatedAt
 	s.SunsetAt = b.SunsetAt
 	s.AllowedOrigins = b.AllowedOrigins
 	s.AllowCookies = b.AllowCookies
-	s.ChecksPreflights = b.storeRestriction(b.PassPreflights)
+	s.ChecksPreflights = !isTrue(b.PassPreflights, false)
 	s.Plans = b.Plans
 	s.DefaultPlan = b.DefaultPlan
 
@@ -329,9 +324,10 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		s.Operations = append(s.Operations, &state.Operation{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
 			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly, RatePerAddress: storeLimit(x.RatePerAddress),
-			NoWebsocket: x.Public && b.storeRestriction(x.WebSocket), WithoutSlash: x.WithoutSlash, BeyondBudget: x.BeyondBudget,
+			NoWebsocket: x.Public && !isTrue(x.WebSocket, false), WithoutSlash: x.WithoutSlash, BeyondBudget: x.BeyondBudget,
 		})
 	}
+	b.view.SpellLike(b.old, s)
 	return s
 }
 
@@ -370,7 +366,6 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 
 	old := r.ownVersion(stored)
-	in.hasFormerDefaults = keepsFormerDefaults(r.view)
 	if err := r.checkAccess(in, old); err != nil {
 		return err
 	}

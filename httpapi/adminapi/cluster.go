@@ -28,7 +28,10 @@ func (a *api) clusterEndpoints() []endpoint {
 		{method: "POST", path: clusterPath + "/passes", stale: true, serve: a.createPass},
 		{method: "GET", path: clusterPath + "/members", stale: true, query: []string{"limit", "cursor"}, serve: a.listMembers},
 		{method: "POST", path: clusterPath + "/members", idempotent: true, serve: a.admitMember},
-		{method: "DELETE", path: clusterPath + "/members/{id}", query: []string{"force"}, timeout: membershipTimeout, serve: a.removeMember},
+		{
+			method: "DELETE", path: clusterPath + "/members/{id}", anyLevel: true,
+			query: []string{"force"}, timeout: membershipTimeout, serve: a.removeMember,
+		},
 		{method: "POST", path: clusterPath + "/members/{id}/promote", timeout: membershipTimeout, serve: a.promoteMember},
 		{method: "POST", path: clusterPath + "/transfer-leader", timeout: membershipTimeout, serve: a.transferLeader},
 		{method: "POST", path: clusterPath + "/reset-clock", anyClock: true, timeout: membershipTimeout, serve: a.resetClock},

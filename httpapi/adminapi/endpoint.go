@@ -26,6 +26,7 @@ type endpoint struct {
 	stale        bool // needs no leader: uses this node's applied state
 	offersStale  bool // accepts ?consistency=stale
 	anyClock     bool // also works while the cluster time is wrong
+	anyLevel     bool // also works while the feature level is too old to be served
 	stream       bool
 	poll         bool          // see httpapi.Route.Poll
 	maxBody      int           // see httpapi.Route.MaxBody
@@ -102,6 +103,9 @@ func (a *api) serve(e *endpoint, r *request) error {
 	freshness := state.Linearizable
 	if e.anyClock {
 		freshness = state.LinearizableAnyClock
+	}
+	if e.anyLevel {
+		freshness = state.LinearizableAnyLevel
 	}
 	if e.stale || e.offersStale && r.query.Get("consistency") == "stale" {
 		freshness = state.Stale

@@ -10,7 +10,7 @@ import (
 // releaseHolders takes a deleted role or group from those who still have it. kind is state.RefRole or state.RefGroup. If it fails
 // half-way, the rest have a name that gives nothing, and the next call goes on with them.
 func (a *api) releaseHolders(r *request, kind, name string) error {
-	if kind == "" || r.view.Counters().Level < 2 {
+	if kind == "" {
 		return nil
 	}
 

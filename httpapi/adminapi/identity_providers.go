@@ -153,13 +153,13 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if err := r.setConfirmation(in, old, p); err != nil {
 		return err
 	}
-	if p.RolesByName, err = r.decideRolesByName(in.RolesByName, old, p); err != nil {
+	if p.RolesByName, err = storeRolesByName(in.RolesByName, old, p.GetRolesClaim()); err != nil {
 		return err
 	}
 	if err := a.Federation.CheckProvider(p, own); err != nil {
 		return err
 	}
-	if err := federation.CheckWhoGetsAccounts(r.view, old, p); err != nil {
+	if err := federation.CheckWhoGetsAccounts(old, p); err != nil {
 		return err
 	}
 	if err := a.Federation.SetTLS(r.view, old, p, in.Settings, in.Signals.AddsAddress(old.GetSignals())); err != nil {
@@ -179,14 +179,11 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	return a.Federation.SetClientSecret(r.ctx, r.view, old, p, in.ClientSecret)
 }
 
-// setConfirmation sets recheck_after and max_unconfirmed in p, which replaces old. Both default to 0 at feature level 1.
+// setConfirmation sets recheck_after and max_unconfirmed in p, which replaces old.
 func (r *request) setConfirmation(in *providerBody, old, p *state.IdentityProvider) (err error) {
-	var recheck, unconfirmed int64
-	if r.view.Counters().Level >= 2 {
-		unconfirmed = federation.DefaultMaxUnconfirmed
-		if p.GetKind() == federation.KindOIDC {
-			recheck = federation.DefaultRecheckAfter
-		}
+	var recheck int64
+	if p.GetKind() == federation.KindOIDC {
+		recheck = federation.DefaultRecheckAfter
 	}
 
 	if p.RecheckAfter, err = decodeSeconds("recheck_after", in.RecheckAfter, recheck); err != nil {
@@ -195,7 +192,7 @@ func (r *request) setConfirmation(in *providerBody, old, p *state.IdentityProvid
 	if becomesSAML := p.GetKind() == federation.KindSAML && old.GetKind() == federation.KindOIDC; becomesSAML {
 		p.RecheckAfter = 0
 	}
-	p.MaxUnconfirmed, err = decodeSeconds("max_unconfirmed", in.MaxUnconfirmed, unconfirmed)
+	p.MaxUnconfirmed, err = decodeSeconds("max_unconfirmed", in.MaxUnconfirmed, federation.DefaultMaxUnconfirmed)
 	return err
 }
 

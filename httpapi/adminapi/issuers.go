@@ -206,7 +206,7 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 		i.Jwks = public
 	}
 
-	byName, err := r.decideRolesByName(in.RolesByName, r.view.TrustedIssuer(r.tenant, i.RecordName()), i)
+	byName, err := storeRolesByName(in.RolesByName, r.view.TrustedIssuer(r.tenant, i.RecordName()), i.GetRolesClaim())
 	if err != nil {
 		return err
 	}

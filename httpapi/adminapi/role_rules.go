@@ -2,30 +2,16 @@ package adminapi
 
 import "github.com/keyraft/keyraft/identity"
 
-// roleReader is an identity provider or a trusted issuer.
-type roleReader interface {
-	identity.RoleRules
-	GetRolesClaim() string
-}
-
-// decideRolesByName returns the roles_by_name to store in next, which has none yet and replaces old. sent is the request's.
-//
-// At feature level 1 the rules alone decide, so it is left out. Only a request that asks for something else gets it, and thus
-// the advice to upgrade.
-func (r *request) decideRolesByName(sent *bool, old, next roleReader) (*bool, error) {
+// storeRolesByName returns the roles_by_name for a record that replaces old, and reads its roles from claim. sent is the request's.
+func storeRolesByName(sent *bool, old identity.RoleRules, claim string) (*bool, error) {
 	wanted := isTrue(sent, false)
-	if next.GetRolesClaim() == "" {
-		if wanted && !old.GivesRolesByName() {
-			return nil, invalidField("roles_claim", "roles_by_name needs the name of the claim with the roles")
-		}
-		return nil, nil
+	switch {
+	case claim != "":
+		return &wanted, nil
+	case wanted && !old.GivesRolesByName(): // removing the claim takes no second change
+		return nil, invalidField("roles_claim", "roles_by_name needs the name of the claim with the roles")
 	}
-
-	asksForChange := sent != nil && wanted != old.GivesRolesByName() && wanted != next.GivesRolesByName()
-	if r.view.Counters().Level < 2 && !asksForChange {
-		return nil, nil
-	}
-	return &wanted, nil
+	return nil, nil
 }
 
 // showRolesByName returns roles_by_name for a response, or nil if it is off.

@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/tenants/audit"
 )
 
 const subscriptionsPath = "/admin/v1/subscriptions"
@@ -178,7 +179,7 @@ func (a *api) createSubscription(r *request) error {
 		return err
 	}
 
-	c := &command.PutSubscription{Subscription: s, Actor: applications.ActorFor(r.ctx, r.view)}
+	c := &command.PutSubscription{Subscription: s, Actor: audit.NameActor(r.ctx)}
 	if c.IgnoreDeprecation, err = r.boolParam(ignoreDeprecationParam); err != nil {
 		return err
 	}
@@ -327,7 +328,7 @@ func (a *api) replaceSubscription(r *request, old, next *state.Subscription, exp
 			return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, unblock it")
 		}
 	}
-	c := &command.PutSubscription{Subscription: next, Expect: expect, Actor: applications.ActorFor(r.ctx, r.view)}
+	c := &command.PutSubscription{Subscription: next, Expect: expect, Actor: audit.NameActor(r.ctx)}
 	return a.commitSubscription(r, fasthttp.StatusOK, c, next)
 }
 

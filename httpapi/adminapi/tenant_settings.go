@@ -248,10 +248,10 @@ func checkGrantTypes(types []string) error {
 	return nil
 }
 
-// newTenantSettings returns the defaults at the cluster's feature level.
-func newTenantSettings(v *state.View) *state.TenantSettings {
+// newTenantSettings returns the settings that a tenant gets through the API.
+func newTenantSettings() *state.TenantSettings {
 	s := state.NewTenantSettings()
-	s.NarrowUserScopes = !keepsFormerDefaults(v)
+	s.NarrowUserScopes = true
 	return s
 }
 
@@ -273,7 +273,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 		return nil
 	})
 	known["narrow_user_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
-		s.NarrowUserScopes = *cmp.Or(on, &newTenantSettings(r.view).NarrowUserScopes)
+		s.NarrowUserScopes = isTrue(on, true)
 		return nil
 	})
 

@@ -192,7 +192,7 @@ func (a *api) createTenant(r *request) error {
 		return invalidField("id", "must have 1 to 63 of a-z, 0-9, '-' and '.', start and end with a letter or digit, and not be a reserved name such as default or admin; put a readable name in display_name")
 	}
 
-	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: newTenantSettings(r.view)}
+	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: newTenantSettings()}
 	if err := r.applyTenant(t, members); err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func (a *api) putTenant(r *request) error {
 		t.Hosts = nil
 		t.Branding = nil
 		policy := t.GetSettings().GetRegistration()
-		t.Settings = newTenantSettings(r.view)
+		t.Settings = newTenantSettings()
 		t.Settings.Registration = policy
 		return r.applyTenant(t, members)
 	})

@@ -87,7 +87,7 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	}
 
 	record := q.describe(who, addr)
-	if v.Counters().Level >= 2 && !who.revocationsOnly {
+	if !who.revocationsOnly {
 		record.CredentialsFor = q.credentialsFor
 		record.Backends = q.backends
 	}

@@ -102,7 +102,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 			return err
 		}
 		for _, row := range rows {
-			published, err := gatewayform.APIWithPlans(v, row, v.Plan)
+			published, err := gatewayform.APIWithPlans(row, v.Plan)
 			if err != nil {
 				return err
 			}

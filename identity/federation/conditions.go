@@ -12,10 +12,10 @@ import (
 
 // CheckWhoGetsAccounts refuses a provider next that would give an account to anybody in the world, unless the record old, which may
 // be nil, does so already. The error is a *validation.FieldError.
-func CheckWhoGetsAccounts(v *state.View, old, next *state.IdentityProvider) error {
+func CheckWhoGetsAccounts(old, next *state.IdentityProvider) error {
 	public := admitsEverybody(next)
 	wasSo := admitsEverybody(old) != nil && old.GetIssuer() == next.GetIssuer()
-	if public == nil || wasSo || v.Counters().Level < 2 { // at level 1, no condition can be stored
+	if public == nil || wasSo {
 		return nil
 	}
 

@@ -232,9 +232,9 @@ func (s groupStore) compareMembers(current []string, members []any) (add, remove
 		case errors.Is(err, errNotFound):
 		case err != nil:
 			return nil, nil, err
-		case u.CountOwnGroups() >= s.View.GroupLimit():
+		case u.CountOwnGroups() >= state.MaxGroups:
 			return nil, nil, invalidValue.Withf("the user %s (%s) is already in %d groups, which is the limit; take her out of another first",
-				u.GetScim().GetUserName(), id, s.View.GroupLimit())
+				u.GetScim().GetUserName(), id, state.MaxGroups)
 		default:
 			add = append(add, id)
 		}

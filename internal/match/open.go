@@ -5,8 +5,6 @@ import "slices"
 // OpenTo names the other key managers whose every client may call an open API.
 type OpenTo struct {
 	KeyManagerIDs []uint64 `json:"key_manager_ids,omitempty"`
-	// IsNarrower means that a gateway which ignored OpenTo and SubscriptionRule.NoPartners would admit somebody too many.
-	IsNarrower bool `json:"narrower,omitempty"`
 }
 
 // stranger describes a client of another key manager that is no key of the tenant's applications. It is zero for any other caller.

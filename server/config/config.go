@@ -24,6 +24,8 @@ type Config struct {
 	NodeID string `key:"node_id" help:"Name of this node in the cluster: 1 to 64 lowercase letters, digits or hyphens. Without node_id, the node generates a name at its first start and saves it in the data folder."`
 	Issuer string `key:"issuer" help:"Issuer URL in tokens (RFC 8414). Set the issuer when you create a cluster; the default is the API address. A joining node uses the cluster's issuer."`
 
+	OpenFeatureLevel bool `key:"open_feature_level" help:"For tests: let the cluster rise to a feature level that is not final yet, as dev mode does. A later release may then be unable to read its data."`
+
 	Apply         []string `key:"apply" help:"In dev mode, folders or files for 'keyraft apply', which the node applies before it is ready. They may also describe test users."`
 	ApplyVarFiles []string `key:"apply_var_file" help:"Files with NAME=VALUE in each line, for the variables in the files of apply."`
 

@@ -163,6 +163,7 @@ func TestAnAPIOfLevel1ShowsAndKeepsItsDefaults(t *testing.T) {
 	assert.EqualValues(t, 1, command.MessageLevel(s.storedAPI("ledger").ProtoReflect()), "nothing of its meaning has changed")
 	assert.False(t, s.storedAPI("ledger").GetPartners())
 
-	assert.NotContains(t, s.Expect(200, "PATCH", ledgerPath, object{"subscription": "self_service"}).JSON, "partners", "nobody has chosen it")
+	closed := s.Expect(200, "PATCH", ledgerPath, object{"subscription": "self_service"})
+	assert.Equal(t, true, closed.JSON["partners"], "it counts as chosen, as it does once level 3 has written it out")
 	assert.NotContains(t, s.Expect(200, "PATCH", "/admin/v1/apis/books", object{"partners": false}).JSON, "partners")
 }

@@ -86,7 +86,7 @@ var backgroundCommands = []command.Command{
 	&command.AppendAudit{}, &command.TrimAudit{}, &command.Expire{}, &command.ClockAdvance{}, &command.TermStart{}, &command.SetFeatureLevel{},
 	&command.PutSigningKey{}, &command.DropSigningKey{}, &command.PutClusterKey{}, &command.PutKeyManagerKeys{}, &command.EraseTenant{},
 	&command.PutPendingChange{}, &command.DeletePendingChange{}, &command.RecordAttempt{}, &command.ReviewAPIKeys{},
-	&command.ContinueAPIChange{},
+	&command.ContinueAPIChange{}, &command.ContinueMigration{},
 }
 
 func newPermissionEnv(t *testing.T, rows []permission) *permissionEnv {

@@ -36,15 +36,10 @@ func API(a *state.API) wire.API {
 	return out
 }
 
-// APIWithPlans is API with the plans that the API offers. find reads a plan. An open API is closed to gateways that
-// lack wire.FeatureOpenTo only if v has somebody whom they would wrongly admit.
-func APIWithPlans(v *state.View, a *state.API, find func(tenant, name string) (*state.Plan, error)) (wire.API, error) {
+// APIWithPlans is API with the plans that the API offers. find reads a plan.
+func APIWithPlans(a *state.API, find func(tenant, name string) (*state.Plan, error)) (wire.API, error) {
 	out := API(a)
 	out.CreatedAt = a.GetCreatedAt()
-	if v.AdmitsFewerThanUnnamed(a) {
-		out.OpenTo.IsNarrower = true
-		out.Requires = out.UsedFeatures()
-	}
 
 	for _, name := range a.GetPlans() {
 		plan, err := find(a.GetTenant(), name)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"slices"
 
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
@@ -196,11 +195,8 @@ func (c *change) applyAPI(e *wire.Event, log *slog.Logger) {
 		in = wire.API{Tenant: e.Tenant, Name: e.Target}
 	}
 	if unknown := in.UnknownFeatures(); len(unknown) > 0 {
-		problem := "an API requires features that this gateway lacks, so all its requests are refused; upgrade the gateway"
-		if slices.Contains(unknown, wire.FeatureResources) {
-			problem = "an API comes in the form of an older release, so all its requests are refused; upgrade the nodes"
-		}
-		log.Error(problem, "tenant", e.Tenant, "name", e.Target, "features", unknown)
+		log.Error("an API requires features that this gateway lacks, so all its requests are refused; upgrade the gateway",
+			"tenant", e.Tenant, "name", e.Target, "features", unknown)
 		c.next.unsupported[key] = bytes.Clone(e.Data)
 	}
 	c.APIs = append(c.APIs, in.BuildRules())

@@ -140,16 +140,9 @@ func EncodeAPI(a API) (data []byte, fits bool) {
 
 // ParseAPI reverses EncodeAPI. After an error, the result is a disabled API.
 func ParseAPI(data []byte) (API, error) {
-	var a struct {
-		packedAPI
-		Resources       []struct{} `json:"resources"`
-		PackedResources []byte     `json:"resources_gzip"`
-	}
+	var a packedAPI
 	if err := json.Unmarshal(data, &a); err != nil {
 		return API{}, err
-	}
-	if len(a.Resources)+len(a.PackedResources) > 0 {
-		a.Requires = append(a.Requires, FeatureResources)
 	}
 
 	if !slices.Contains(a.Requires, FeaturePackedOperations) {

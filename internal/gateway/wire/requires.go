@@ -21,10 +21,6 @@ const (
 	FeatureWithoutSlash     = "without_slash"
 )
 
-// FeatureResources marks an API of format 0, whose operations have the name resources. It is no feature of this package, so that such
-// an API is refused, and not served without its operations.
-const FeatureResources = "resources"
-
 var apiFeatures = []string{
 	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedOperations, FeaturePartialSegments, FeaturePackedOperations,
 	FeatureUsersOnly, FeatureClaimHeaders, FeatureTokensOff, FeatureOpenTo, FeatureWithoutSlash,
@@ -45,7 +41,7 @@ func (a *API) UsedFeatures() (features []string) {
 	add(FeatureUsersOnly, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.UsersOnly }))
 	add(FeatureClaimHeaders, len(a.Backend.Claims) > 0)
 	add(FeatureTokensOff, a.Token.Off)
-	add(FeatureOpenTo, a.OpenTo != nil && a.OpenTo.IsNarrower)
+	add(FeatureOpenTo, a.OpenTo != nil)
 	add(FeatureWithoutSlash, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.WithoutSlash }))
 	return features
 }

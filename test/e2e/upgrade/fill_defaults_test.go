@@ -29,6 +29,15 @@ func (f *filler) fillFormerDefaults() {
 	})
 }
 
+// noteLaterKeyManager adds a key manager, and returns a call by one of its clients at the open API of c. That API has never named it.
+func (s *site) noteLaterKeyManager(c contents) call {
+	f := &filler{site: s, contents: contents{Name: c.Name, Records: map[string]object{}}}
+	return call{
+		Caller: "a client of a later server", Bearer: f.addKeyManager("later"), Method: "GET", Path: "/" + f.named("wiki") + "/items/7",
+		Answer: "403 not_subscribed",
+	}
+}
+
 // addKeyManager registers another server by its public key, and returns a token of one of its clients.
 func (f *filler) addKeyManager(name string) string {
 	key, err := testkey.GenerateRSA(2048)

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,7 +63,7 @@ func await(t *testing.T, what string, ok func(context.Context) error) {
 
 func (m *machine) launch(name, bin string, args ...string) *proc.Process {
 	m.t.Helper()
-	env := []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN="}
+	env := []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN=", "KEYRAFT_OPEN_FEATURE_LEVEL=true"} // an older program would refuse the flag
 	p, err := proc.Start(proc.Spec{Bin: bin, Args: args, Log: filepath.Join(m.dir, name+".log"), Env: env})
 	require.NoError(m.t, err)
 	m.t.Cleanup(p.Kill)
@@ -177,6 +178,16 @@ func (n *node) startRefused(bin string) string {
 	require.NoError(n.m.t, err, "%s should refuse to run", n.name)
 	require.Positive(n.m.t, code, "the exit code of %s", n.name)
 	return strings.TrimPrefix(n.process.ReadLog(), before)
+}
+
+// runCommand runs a command of the program bin at a node, requires the exit code 0, and returns its output.
+func (m *machine) runCommand(bin string, at *node, args ...string) string {
+	m.t.Helper()
+	cmd := exec.CommandContext(m.t.Context(), bin, args...)
+	cmd.Env = append(os.Environ(), "KEYRAFT_ADDR="+at.Base, "KEYRAFT_TOKEN="+m.AdminToken)
+	out, err := cmd.CombinedOutput()
+	require.NoError(m.t, err, "%v: %s", args, out)
+	return string(out)
 }
 
 // startGateway runs a gateway of the program bin, and waits until it is ready.

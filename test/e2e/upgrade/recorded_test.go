@@ -3,6 +3,7 @@ package upgrade
 import (
 	"archive/zip"
 	"bytes"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -26,8 +27,8 @@ import (
 type recording struct {
 	manifest
 	shown
-	t   *testing.T
-	dir string
+	dir   string
+	shift time.Duration // see start
 }
 
 // TestEveryFormatOpens opens the recording of each format.
@@ -69,7 +70,8 @@ func checkRecording(t *testing.T, folder string) {
 
 func unpack(t *testing.T, folder string) *recording {
 	t.Helper()
-	r := &recording{manifest: readJSON[manifest](t, filepath.Join(folder, manifestFile)), t: t, dir: t.TempDir()}
+	r := &recording{manifest: readJSON[manifest](t, filepath.Join(folder, manifestFile)), dir: t.TempDir()}
+	r.shift = time.Until(r.RecordedAt.Add(5 * time.Minute))
 	archive, err := zip.OpenReader(filepath.Join(folder, archiveFile))
 	require.NoError(t, err)
 	defer archive.Close()
@@ -77,6 +79,7 @@ func unpack(t *testing.T, folder string) *recording {
 	r.shown = readJSON[shown](t, filepath.Join(r.dir, shownFile))
 	if r.Format.Level == 1 {
 		r.expectBudgetToRefuse()
+		r.expectWebSocketsToBeNamed()
 	}
 	return r
 }
@@ -93,52 +96,85 @@ func (r *recording) expectBudgetToRefuse() {
 	}
 }
 
+// expectWebSocketsToBeNamed notes a text that has grown. A public operation of format 1 takes WebSockets, and its approver is told so.
+func (r *recording) expectWebSocketsToBeNamed() {
+	for _, c := range r.Contents {
+		change := c.Records[apisPath+"/tea-"+c.Name+"/confirmation"]["changes"].([]any)[0].(object)
+		change["after"] = fmt.Sprint(change["after"], " (also WebSockets)")
+	}
+}
+
 // start runs a node of this build. Its clock begins five minutes after the recording, so the recorded tokens,
 // keys and certificates never grow old.
-func (r *recording) start(flags map[string]string) *site {
-	r.t.Helper()
-	shift := time.Until(r.RecordedAt.Add(5 * time.Minute))
-	now := func() time.Time { return time.Now().Add(shift) }
+func (r *recording) start(t *testing.T, flags map[string]string) (_ *site, awaitReady func()) {
+	t.Helper()
+	now := func() time.Time { return time.Now().Add(r.shift) }
 	maps.Copy(flags, map[string]string{
-		"issuer": issuer, "seal-key-file": writeSecret(r.t, r.SealKey), "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0",
+		"issuer": issuer, "seal-key-file": writeSecret(t, r.SealKey), "cluster-addr": "127.0.0.1:0", "gossip-addr": "127.0.0.1:0",
 	})
-	n := apitest.StartWith(r.t, flags, func(cfg *server.Config) { cfg.Now = now })
-	return newSite(r.t, n.URL, r.AdminToken, now)
+	n, awaitReady := apitest.Launch(t, flags, func(cfg *server.Config) { cfg.Now = now })
+	return newSite(t, n.URL, r.AdminToken, now), awaitReady
 }
 
 func (r *recording) checkAuthenticator(s *site) {
-	r.t.Helper()
+	s.t.Helper()
 	b := s.newBrowser()
 	web := r.Contents[0].Web
-	s.redeem(b, web, b.SubmitTo(r.t, s.signIn(b, web, "bob"), "/factor", "code", testfactor.CodeAt(r.t, r.Authenticator, s.now())))
+	s.redeem(b, web, b.SubmitTo(s.t, s.signIn(b, web, "bob"), "/factor", "code", testfactor.CodeAt(s.t, r.Authenticator, s.now())))
 }
 
 var (
 	// changeWithUse names the members of lists that tell of a node's own work, and not of what somebody has stored.
 	changeWithUse = []string{"lag", "pending"} // of a webhook
+	// changeWithRestart names what a node holds in memory, or stores only when it stops.
+	changeWithRestart = []string{"last_used_at", "last_token"}
 	// changeWithRestore names the lists that a restore into another cluster does not bring back.
 	changeWithRestore = []string{"/admin/v1/admin-tokens", "/admin/v1/initial-access-tokens"}
 )
 
-// checkDataFolder upgrades a recorded node. While an old member is left, this build must do all
-// that the release could do, and must store nothing that the release does not know.
+// checkDataFolder upgrades a recorded node. While an old member is left, this build must do all that the release could do, and must store
+// nothing that the release does not know. At a level that it does not serve, it must let that member be removed.
 func (r *recording) checkDataFolder(t *testing.T, folder string) {
-	s := r.start(map[string]string{"data-dir": filepath.Join(r.dir, folder)})
-	s.checkLists(r.Lists, changeWithUse...)
-	edge := s.startGatewayInProcess(r.Contents[0].Gateway)
-	s.checkCalls(edge, &r.Contents[0])
-	s.checkSameCluster(&r.Contents[0])
-	r.checkAuthenticator(s)
-	federated := s.refresh(200, r.Contents[0].Web, r.Federated).Field("refresh_token")
-	added := s.fill("mixed")
-	level := s.readLevel()
-	require.Equal(t, r.Format.Level, level, "the cluster went to feature level %d, although a member has level %d", level, r.Format.Level)
-	r.Format.checkRows(t, s.takeBackup())
+	dir, isServed := filepath.Join(r.dir, folder), r.Format.Level >= command.ServedLevel
+	var added contents
+	var before lists
+	t.Run("before the newest level", func(t *testing.T) {
+		s, awaitReady := r.start(t, map[string]string{"data-dir": dir, "open-feature-level": fmt.Sprint(isServed)})
+		if !isServed {
+			s.checkHeldBack(r.Contents[0], absentNode)
+			s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)
+		}
+		awaitReady()
+		s.checkLists(r.Lists, changeWithUse...)
+		edge := s.startGatewayInProcess(r.Contents[0].Gateway)
+		s.checkCalls(edge, &r.Contents[0])
+		s.checkSameCluster(&r.Contents[0])
+		r.checkAuthenticator(s)
+		r.Federated = s.refresh(200, r.Contents[0].Web, r.Federated).Field("refresh_token")
+		added = s.fill("mixed")
+		added.Calls = append(added.Calls, s.noteLaterKeyManager(r.Contents[0]))
+		s.checkCalls(edge, &added)
+		before = s.readLists()
 
-	s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)
+		if isServed {
+			require.Equal(t, r.Format.Level, s.readLevel(), "the level has risen above that of a member")
+			r.Format.checkRows(t, s.takeBackup())
+		} else {
+			require.EqualValues(t, command.ClosedLevel, s.readLevel(), "no level that is open comes unasked")
+		}
+	})
+	require.False(t, t.Failed())
+
+	s, awaitReady := r.start(t, map[string]string{"data-dir": dir})
+	awaitReady()
+	if isServed {
+		s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)
+	}
 	s.awaitLevel(command.Level)
-	s.refresh(200, r.Contents[0].Web, federated)
-	for _, c := range []*contents{&r.Contents[1], &added} {
+	s.checkLists(before, slices.Concat(changeWithUse, changeWithRestart)...)
+	s.refresh(200, r.Contents[0].Web, r.Federated)
+	edge := s.startGatewayInProcess(r.Contents[0].Gateway)
+	for _, c := range []*contents{&r.Contents[0], &r.Contents[1], &added} {
 		s.checkCalls(edge, c)
 		s.checkSameCluster(c)
 	}
@@ -149,7 +185,8 @@ func (r *recording) checkDataFolder(t *testing.T, folder string) {
 func (r *recording) checkBackup(t *testing.T) {
 	backup, err := os.ReadFile(filepath.Join(r.dir, backupFile))
 	require.NoError(t, err)
-	s := r.start(map[string]string{"bootstrap": "true", "admin-token-file": writeSecret(t, r.AdminToken)})
+	s, awaitReady := r.start(t, map[string]string{"bootstrap": "true", "admin-token-file": writeSecret(t, r.AdminToken)})
+	awaitReady()
 	s.restore(200, backup)
 	level := s.readLevel()
 	assert.EqualValues(t, command.Level, level, "the restore has set the feature level to %d", level)
@@ -159,6 +196,7 @@ func (r *recording) checkBackup(t *testing.T) {
 		s.checkCalls(edge, &r.Contents[i])
 		s.checkRestored(&r.Contents[i])
 	}
+	s.checkCalls(edge, &contents{Calls: []call{s.noteLaterKeyManager(r.Contents[0])}})
 	r.checkAuthenticator(s)
 	s.checkUsageOutlivesItsAPI(r.Contents[0])
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -36,15 +35,13 @@ type rollingUpgrade struct {
 // edge is a running gateway.
 type edge struct {
 	name    string
-	bin     string
 	api     proc.API
 	process *proc.Process
 }
 
 func TestUpgradeFromTheLastRelease(t *testing.T) {
 	testsuite.Join(t, "upgrade")
-	recordings := listRecordings(t)
-	release := readJSON[manifest](t, filepath.Join(recordings[len(recordings)-1], manifestFile)).Commit
+	release := findLastCommit(t, command.ClosedLevel)
 	nothing := func(*site) {}
 	u := &rollingUpgrade{
 		machine: newMachine(t), oldBin: buildCommit(t, release), newBin: testsuite.Keyraft(t), newLevel: command.Level,
@@ -60,9 +57,11 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	first := u.contents[0]
 	for _, name := range []string{"g1", "g2"} {
 		api, process := u.startGateway(name, u.oldBin, first.Gateway, u.voters...)
-		u.gateways = append(u.gateways, edge{name, u.oldBin, api, process})
+		u.gateways = append(u.gateways, edge{name, api, process})
 	}
 	u.checkDecisions()
+	exported := t.TempDir()
+	u.runCommand(u.oldBin, n1, "export", "--dir", exported)
 	u.load = startLoad(t, u.voters, []proc.API{u.gateways[0].api, u.gateways[1].api}, first)
 	backup := n1.site(t).takeBackup()
 
@@ -96,6 +95,7 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	u.upgradeGateway(0)
 	n3.restart(u.newBin)
 	n3.site(t).awaitLevel(u.newLevel)
+	assert.Contains(t, u.runCommand(u.newBin, n3, "apply", "-f", exported, "--dry-run"), "the cluster matches the files")
 	u.afterwards(n3.site(t))
 	u.contents = append(u.contents, n3.site(t).fill("new"))
 	u.checkDecisions()
@@ -143,7 +143,7 @@ func (u *rollingUpgrade) startOldCluster() {
 func (u *rollingUpgrade) upgradeGateway(i int) {
 	old := u.gateways[i]
 	api, process := u.startGateway(old.name+"-new", u.newBin, u.contents[0].Gateway, u.voters...)
-	u.gateways[i] = edge{old.name, u.newBin, api, process}
+	u.gateways[i] = edge{old.name, api, process}
 	u.load.pause(func() {
 		u.load.gateways[i] = api
 		u.load.checkGateway(old.api)
@@ -158,25 +158,9 @@ func (u *rollingUpgrade) upgradeGateway(i int) {
 func (u *rollingUpgrade) checkDecisions() {
 	for _, g := range u.gateways {
 		for i := range u.contents {
-			expected := &u.contents[i]
-			if g.bin == u.oldBin && u.oldLevel == 1 && expected.Name == "new" {
-				expected = withOpenAPIRefused(*expected)
-			}
-			u.voters[0].site(u.t).checkCalls(g.api.Base, expected)
+			u.voters[0].site(u.t).checkCalls(g.api.Base, &u.contents[i])
 		}
 	}
-}
-
-// withOpenAPIRefused returns what a gateway of format 1 must answer for records of a later level. Their open API leaves out the
-// earlier key manager, whose clients that gateway would admit, so it must refuse the whole API.
-func withOpenAPIRefused(c contents) *contents {
-	c.Calls = slices.Clone(c.Calls)
-	for i, one := range c.Calls {
-		if strings.HasPrefix(one.Path, "/wiki-"+c.Name+"/") {
-			c.Calls[i].Passes, c.Calls[i].Answer = false, "403 api_unsupported"
-		}
-	}
-	return &c
 }
 
 func (u *rollingUpgrade) makeLeader(n *node) {

@@ -52,7 +52,16 @@ func Start(t *testing.T, flags map[string]string) *Node {
 // StartWith is like Start, but first lets change modify the configuration, for example to set a clock.
 func StartWith(t *testing.T, flags map[string]string, change func(*server.Config)) *Node {
 	t.Helper()
+	n, awaitReady := Launch(t, flags, change)
+	awaitReady()
+	return n
+}
+
+// Launch is StartWith for a test that talks to a node before it is ready. The test must call awaitReady afterwards.
+func Launch(t *testing.T, flags map[string]string, change func(*server.Config)) (_ *Node, awaitReady func()) {
+	t.Helper()
 	all := map[string]string{"data-dir": t.TempDir(), "api-addr": "127.0.0.1:0", "log-level": "error", "storage-ballast": "0"}
+	all["open-feature-level"] = "true"
 	maps.Copy(all, patientFlags)
 	maps.Copy(all, flags)
 	cfg, err := server.LoadConfig(all)
@@ -87,7 +96,12 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 		n.Services = nil
 		n.Routes = nil
 	})
+	t.Cleanup(func() { _ = out.Close() }) // or a node whose ready line nobody reads would never stop
+	return n, func() { n.awaitReadyLine(t, out, all["join"] != "") }
+}
 
+func (n *Node) awaitReadyLine(t *testing.T, out io.Reader, hasJoined bool) {
+	t.Helper()
 	if err := json.NewDecoder(out).Decode(&n.Ready); err != nil {
 		t.Fatalf("no ready line: %v", err)
 	}
@@ -95,10 +109,9 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	if n.Ready["url"] != n.URL {
 		t.Fatalf("the ready line has the URL %q, want %q", n.Ready["url"], n.URL)
 	}
-	if n.AdminToken() != "" && all["join"] == "" {
+	if n.AdminToken() != "" && !hasJoined {
 		n.allowAnyScope(t)
 	}
-	return n
 }
 
 // allowAnyScope lets tests of other features use scopes in the default tenant without registering them, and frees

@@ -1,0 +1,50 @@
+package fsm
+
+import "github.com/keyraft/keyraft/fsm/state"
+
+// raiseToLevel2 notes the time of the rise, and fills the indexes that level 2 has added.
+func raiseToLevel2(s step, from uint64) {
+	if cluster := s.Cluster(); cluster != nil && from < 2 {
+		cluster = cloneOf(cluster)
+		cluster.Level2At = s.now
+		s.PutCluster(cluster)
+	}
+
+	for _, t := range s.Tenants() {
+		s.reviewPartners(t.GetId())
+		s.IndexBroughtAudiences(t.GetId())
+		if s.isLive(t.GetId()) {
+			s.startReview(t.GetId())
+		}
+	}
+	s.openUsageBooks()
+}
+
+// Level 3 writes the former defaults into their records. Each means what it meant, so it keeps its generation.
+
+func writeOutAPI(s step, old *state.API) {
+	next := cloneOf(old)
+	if old.GetDeleting() || !s.WriteOutAPI(next) {
+		return
+	}
+	s.PutAPI(old, next)
+	s.emitChanged(next.GetTenant(), eventAPI, next.GetName())
+}
+
+func writeOutProvider(s step, p *state.IdentityProvider) {
+	if p.WriteOutRolesByName() {
+		s.PutIdentityProvider(p)
+	}
+}
+
+func writeOutIssuer(s step, i *state.TrustedIssuer) {
+	if i.WriteOutRolesByName() {
+		s.PutTrustedIssuer(i)
+	}
+}
+
+func writeOutBinEntry(s step, e *state.BinEntry) {
+	if s.WriteOutAPI(e.GetApi()) || e.GetIdentityProvider().WriteOutRolesByName() {
+		s.RewriteInBin(e)
+	}
+}
