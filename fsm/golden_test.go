@@ -189,6 +189,9 @@ func goldenCases() []goldenCase {
 		{name: "join_session", after: "bootstrap put_client put_user put_session", make: joinSession("s1", "urn:wiki")},
 		{name: "put_provider_login", after: "bootstrap put_user", make: providerLogin("default", "u1", "l1")},
 		{name: "recheck_provider_login", after: "bootstrap put_user put_provider_login", make: claimLogin(0)},
+		{name: "put_provider_login_claims", after: "bootstrap put_user", make: loginWithClaims()},
+		{name: "recheck_provider_login_claims", after: "bootstrap put_user put_provider_login_claims", make: confirmLogin(0, orgClaim("b"))},
+		{name: "switch_provider_account_pause", after: "bootstrap put_user put_provider_login", make: pauseAccount()},
 		{name: "switch_provider_account", after: "bootstrap put_user put_provider_login", make: switchAccount("default", "u1", true, seconds(0))},
 		{
 			name: "end_provider_login", after: "bootstrap put_user put_provider_login",

@@ -148,6 +148,7 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) command.Resu
 	if c.GetDropToken() {
 		l.RefreshToken = ""
 	}
+	l.Claims = cmp.Or(c.GetClaims(), l.GetClaims())
 	l.Renewed = c.GetRenewed()
 	l.Round++
 	s.PutProviderLogin(l)
@@ -183,12 +184,16 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	if disabled := c.GetDisabled() || wasDisabled && slices.ContainsFunc(all, otherDisabled); disabled != wasDisabled {
 		next := cloneOf(user)
 		next.SetDisabledBy(author, disabled)
-		r = s.runSteps(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
-		if r.Reject != command.Accepted {
+		put := &command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil(), PauseAgents: c.GetPauseAgents()}
+		if r = s.runSteps(put); r.Reject != command.Accepted {
 			return r
 		}
 	}
 
+	account.Pauses = c.GetDisabled() && c.GetPauseAgents()
+	if old.GetPauses() && c.GetDisabled() && !account.GetPauses() { // an event is more than a refusal's words
+		s.endPauseOf(user, false)
+	}
 	account.UntilLogin = c.GetDisabled() && c.GetUntilLogin()
 	s.ReplaceProviderAccount(old, account)
 	return r

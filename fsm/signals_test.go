@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -47,6 +48,54 @@ func (d commandGen) signal(tenant, user, id string) command.Command {
 		return signalStream(tenant)
 	}
 	return &command.RecordSignal{Tenant: tenant, Id: id, ExpiresAt: d.expiry(), Source: "key-managers/okta", Verifies: d.flag("verifies")}
+}
+
+func loginWithClaims() *command.PutProviderLogin {
+	c := providerLogin("default", "u1", "l1")
+	c.Login.Claims = orgClaim("a")
+	return c
+}
+
+func orgClaim(org string) *state.LoginClaims {
+	return &state.LoginClaims{Values: []*state.LoginClaim{{Name: "org", Json: []byte(`"` + org + `"`), InUserinfo: true}}}
+}
+
+func confirmLogin(round uint64, claims *state.LoginClaims) *command.RecheckProviderLogin {
+	return &command.RecheckProviderLogin{Tenant: "default", User: "u1", Id: "l1", Round: round, Confirm: true, Claims: claims}
+}
+
+// pauseAccount is what a refusal's words do.
+func pauseAccount() *command.SwitchProviderAccount {
+	c := switchAccount("default", "u1", true, seconds(0))
+	c.UntilLogin = true
+	c.PauseAgents = true
+	return c
+}
+
+func TestARecheckReplacesALoginsClaimsOnlyIfItBringsSome(t *testing.T) {
+	n, _ := newNodeWithUser(t)
+	n.must(loginWithClaims())
+	for round, c := range []struct{ brought, want *state.LoginClaims }{
+		{nil, orgClaim("a")}, {orgClaim("b"), orgClaim("b")}, {&state.LoginClaims{}, &state.LoginClaims{}},
+	} {
+		n.must(confirmLogin(uint64(round), c.brought))
+		login, err := n.View().ProviderLogin("default", "u1", "l1")
+		require.NoError(t, err)
+		assert.True(t, proto.Equal(c.want, login.GetClaims()), "round %d: %v", round, login.GetClaims())
+	}
+}
+
+func TestOnlyAnEventEndsTheAgentsThatARefusalHasPaused(t *testing.T) {
+	for _, hasEvent := range []bool{false, true} {
+		n := newAgentNode(t)
+		n.must(pauseAccount())
+		assert.True(t, n.mustGetClient("default", "a").GetDisabled())
+		if hasEvent {
+			n.must(switchAccount("default", "u1", true, seconds(0)))
+		}
+		n.must(switchAccount("default", "u1", false, seconds(0)))
+		assert.Equal(t, hasEvent, n.mustGetClient("default", "a").GetDisabled())
+	}
 }
 
 func TestOneNodeAtATimeHasAProvidersRefreshToken(t *testing.T) {

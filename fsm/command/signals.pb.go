@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutProviderLogin records a login at an OpenID provider, and the names that its user has there.
+// PutProviderLogin records a login at an identity provider, and the names that its user has there.
 type PutProviderLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Login         *state.ProviderLogin   `protobuf:"bytes,1,opt,name=login,proto3" json:"login,omitempty"`
@@ -192,6 +192,7 @@ type RecheckProviderLogin struct {
 	RefreshUntil  int64                  `protobuf:"varint,8,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"` // with confirm: seconds
 	Renewed       bool                   `protobuf:"varint,9,opt,name=renewed,proto3" json:"renewed,omitempty"`                               // the stored refresh token is surely the latest
 	DropToken     bool                   `protobuf:"varint,240,opt,name=drop_token,json=dropToken,proto3" json:"drop_token,omitempty"`        // the provider takes the refresh token no more
+	Claims        *state.LoginClaims     `protobuf:"bytes,1100,opt,name=claims,proto3" json:"claims,omitempty"`                               // replace those of the login; unset: they stay
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,6 +297,13 @@ func (x *RecheckProviderLogin) GetDropToken() bool {
 	return false
 }
 
+func (x *RecheckProviderLogin) GetClaims() *state.LoginClaims {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 // SwitchProviderAccount disables a user for her provider, or enables a user whom that provider has disabled. It
 // does nothing if something newer is known of the account.
 type SwitchProviderAccount struct {
@@ -307,7 +315,8 @@ type SwitchProviderAccount struct {
 	Disabled      bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	At            int64                  `protobuf:"varint,6,opt,name=at,proto3" json:"at,omitempty"` // seconds by the provider's clock
 	UntilLogin    bool                   `protobuf:"varint,7,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"`
-	RevokeUntil   int64                  `protobuf:"varint,8,opt,name=revoke_until,json=revokeUntil,proto3" json:"revoke_until,omitempty"` // see PutUser
+	RevokeUntil   int64                  `protobuf:"varint,8,opt,name=revoke_until,json=revokeUntil,proto3" json:"revoke_until,omitempty"`    // see PutUser
+	PauseAgents   bool                   `protobuf:"varint,1100,opt,name=pause_agents,json=pauseAgents,proto3" json:"pause_agents,omitempty"` // see PutUser
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +405,13 @@ func (x *SwitchProviderAccount) GetRevokeUntil() int64 {
 		return x.RevokeUntil
 	}
 	return 0
+}
+
+func (x *SwitchProviderAccount) GetPauseAgents() bool {
+	if x != nil {
+		return x.PauseAgents
+	}
+	return false
 }
 
 // PutSignalStream stores a stream. One without settings is deleted.
@@ -537,7 +553,7 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
 	"\aoffline\x18\x04 \x01(\bR\aoffline\x12%\n" +
-	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x15\x88\xb5\x18G\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb8\xb5\x18\x01\"\xb1\x02\n" +
+	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x15\x88\xb5\x18G\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb8\xb5\x18\x01\"\xe9\x02\n" +
 	"\x14RecheckProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -549,7 +565,8 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\rrefresh_until\x18\b \x01(\x03R\frefreshUntil\x12\x18\n" +
 	"\arenewed\x18\t \x01(\bR\arenewed\x12\x1e\n" +
 	"\n" +
-	"drop_token\x18\xf0\x01 \x01(\bR\tdropToken:\r\x88\xb5\x18H\x92\xb5\x18\x01\x02\xa8\xb5\x18\x01\"\xfc\x01\n" +
+	"drop_token\x18\xf0\x01 \x01(\bR\tdropToken\x126\n" +
+	"\x06claims\x18\xcc\b \x01(\v2\x1d.keyraft.state.v1.LoginClaimsR\x06claims:\r\x88\xb5\x18H\x92\xb5\x18\x01\x02\xa8\xb5\x18\x01\"\xa0\x02\n" +
 	"\x15SwitchProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -559,7 +576,8 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x02at\x18\x06 \x01(\x03R\x02at\x12\x1f\n" +
 	"\vuntil_login\x18\a \x01(\bR\n" +
 	"untilLogin\x12!\n" +
-	"\frevoke_until\x18\b \x01(\x03R\vrevokeUntil:\x11\x88\xb5\x18I\x92\xb5\x18\x01\n" +
+	"\frevoke_until\x18\b \x01(\x03R\vrevokeUntil\x12\"\n" +
+	"\fpause_agents\x18\xcc\b \x01(\bR\vpauseAgents:\x11\x88\xb5\x18I\x92\xb5\x18\x01\n" +
 	"\xa0\xb5\x18\x01\xb8\xb5\x18\x01\"X\n" +
 	"\x0fPutSignalStream\x126\n" +
 	"\x06stream\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SignalStreamR\x06stream:\r\x88\xb5\x18J\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\"\x9c\x01\n" +
@@ -592,16 +610,18 @@ var file_fsm_command_signals_proto_goTypes = []any{
 	(*PutSignalStream)(nil),       // 4: keyraft.command.v1.PutSignalStream
 	(*RecordSignal)(nil),          // 5: keyraft.command.v1.RecordSignal
 	(*state.ProviderLogin)(nil),   // 6: keyraft.state.v1.ProviderLogin
-	(*state.SignalStream)(nil),    // 7: keyraft.state.v1.SignalStream
+	(*state.LoginClaims)(nil),     // 7: keyraft.state.v1.LoginClaims
+	(*state.SignalStream)(nil),    // 8: keyraft.state.v1.SignalStream
 }
 var file_fsm_command_signals_proto_depIdxs = []int32{
 	6, // 0: keyraft.command.v1.PutProviderLogin.login:type_name -> keyraft.state.v1.ProviderLogin
-	7, // 1: keyraft.command.v1.PutSignalStream.stream:type_name -> keyraft.state.v1.SignalStream
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	7, // 1: keyraft.command.v1.RecheckProviderLogin.claims:type_name -> keyraft.state.v1.LoginClaims
+	8, // 2: keyraft.command.v1.PutSignalStream.stream:type_name -> keyraft.state.v1.SignalStream
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_signals_proto_init() }

@@ -1435,6 +1435,8 @@ type AuthorizationRequest struct {
 	ProviderName    string        `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
 	ProviderEnds    int64         `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"` // seconds: when the provider wants the session to end; 0: it does not say
 	Pending         *PendingLogin `protobuf:"bytes,49,opt,name=pending,proto3" json:"pending,omitempty"`
+	OfflineFor      string        `protobuf:"bytes,1100,opt,name=offline_for,json=offlineFor,proto3" json:"offline_for,omitempty"`                 // id of the ProviderLogin for which the browser is fetching an offline token
+	AskedOffline    bool          `protobuf:"varint,1101,opt,name=asked_offline,json=askedOffline,proto3" json:"asked_offline,omitempty"`          // it has tried that in this flow
 	FirstFactorHead uint64        `protobuf:"varint,48,opt,name=first_factor_head,json=firstFactorHead,proto3" json:"first_factor_head,omitempty"` // head of the event log at the time of the first factor
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1834,6 +1836,20 @@ func (x *AuthorizationRequest) GetPending() *PendingLogin {
 	return nil
 }
 
+func (x *AuthorizationRequest) GetOfflineFor() string {
+	if x != nil {
+		return x.OfflineFor
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetAskedOffline() bool {
+	if x != nil {
+		return x.AskedOffline
+	}
+	return false
+}
+
 func (x *AuthorizationRequest) GetFirstFactorHead() uint64 {
 	if x != nil {
 		return x.FirstFactorHead
@@ -2145,7 +2161,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\fbound_claims\x18\x02 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
 	"\fClaimMapping\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x14\n" +
-	"\x05local\x18\x02 \x01(\tR\x05local\"\xfd\f\n" +
+	"\x05local\x18\x02 \x01(\tR\x05local\"\xc5\r\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
@@ -2204,7 +2220,10 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x10provider_session\x18- \x01(\tR\x0fproviderSession\x12#\n" +
 	"\rprovider_name\x18. \x01(\tR\fproviderName\x12#\n" +
 	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\x128\n" +
-	"\apending\x181 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\x12*\n" +
+	"\apending\x181 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\x12 \n" +
+	"\voffline_for\x18\xcc\b \x01(\tR\n" +
+	"offlineFor\x12$\n" +
+	"\rasked_offline\x18\xcd\b \x01(\bR\faskedOffline\x12*\n" +
 	"\x11first_factor_head\x180 \x01(\x04R\x0ffirstFactorHead\"\x81\x03\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +

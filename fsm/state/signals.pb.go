@@ -306,19 +306,20 @@ func (x *SignalStream) GetLastEventAt() int64 {
 	return 0
 }
 
-// ProviderLogin is one login at an OpenID provider, and a part of the origin of all that comes from it.
+// ProviderLogin is one login at an identity provider, and a part of the origin of all that comes from it.
 type ProviderLogin struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	User            string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Id              string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	Provider        string                 `protobuf:"bytes,4,opt,name=provider,proto3" json:"provider,omitempty"`                                      // its id
-	Subject         string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                                        // sub at the provider
+	Subject         string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                                        // sub at the provider; with SAML, the external id
 	ProviderSession string                 `protobuf:"bytes,6,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"` // sid at the provider
 	IssuedAt        int64                  `protobuf:"varint,7,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`                     // seconds by the provider's clock
 	RefreshToken    string                 `protobuf:"bytes,8,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`          // sealed; "": none
 	RefreshUntil    int64                  `protobuf:"varint,9,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"`         // seconds: when refresh_token expires; 0: unknown
 	IdTokenHash     string                 `protobuf:"bytes,18,opt,name=id_token_hash,json=idTokenHash,proto3" json:"id_token_hash,omitempty"`          // by which a recheck knows that the provider repeats it
+	Claims          *LoginClaims           `protobuf:"bytes,1100,opt,name=claims,proto3" json:"claims,omitempty"`                                       // unset: those of the account count
 	// The state machine sets the rest.
 	Sessions      []string `protobuf:"bytes,10,rep,name=sessions,proto3" json:"sessions,omitempty"`                              // the sessions here that it has started or renewed
 	Clients       []string `protobuf:"bytes,11,rep,name=clients,proto3" json:"clients,omitempty"`                                // that got tokens from it
@@ -432,6 +433,13 @@ func (x *ProviderLogin) GetIdTokenHash() string {
 	return ""
 }
 
+func (x *ProviderLogin) GetClaims() *LoginClaims {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 func (x *ProviderLogin) GetSessions() []string {
 	if x != nil {
 		return x.Sessions
@@ -488,6 +496,112 @@ func (x *ProviderLogin) GetExpiresAt() int64 {
 	return 0
 }
 
+// LoginClaims is what a provider's claim_mapping has made of one login, or of its last recheck.
+type LoginClaims struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Values        []*LoginClaim          `protobuf:"bytes,1100,rep,name=values,proto3" json:"values,omitempty"` // sorted by name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoginClaims) Reset() {
+	*x = LoginClaims{}
+	mi := &file_fsm_state_signals_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoginClaims) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoginClaims) ProtoMessage() {}
+
+func (x *LoginClaims) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_signals_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoginClaims.ProtoReflect.Descriptor instead.
+func (*LoginClaims) Descriptor() ([]byte, []int) {
+	return file_fsm_state_signals_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LoginClaims) GetValues() []*LoginClaim {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+// LoginClaim is one of the LoginClaims.
+type LoginClaim struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1100,opt,name=name,proto3" json:"name,omitempty"`
+	Json          []byte                 `protobuf:"bytes,1101,opt,name=json,proto3" json:"json,omitempty"`                                // one JSON value
+	InUserinfo    bool                   `protobuf:"varint,1102,opt,name=in_userinfo,json=inUserinfo,proto3" json:"in_userinfo,omitempty"` // and not in the ID token
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoginClaim) Reset() {
+	*x = LoginClaim{}
+	mi := &file_fsm_state_signals_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoginClaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoginClaim) ProtoMessage() {}
+
+func (x *LoginClaim) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_signals_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoginClaim.ProtoReflect.Descriptor instead.
+func (*LoginClaim) Descriptor() ([]byte, []int) {
+	return file_fsm_state_signals_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *LoginClaim) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LoginClaim) GetJson() []byte {
+	if x != nil {
+		return x.Json
+	}
+	return nil
+}
+
+func (x *LoginClaim) GetInUserinfo() bool {
+	if x != nil {
+		return x.InUserinfo
+	}
+	return false
+}
+
 // ProviderAccount holds the names by which an OpenID provider's events may refer to a user.
 type ProviderAccount struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -501,6 +615,7 @@ type ProviderAccount struct {
 	KnownAt       int64  `protobuf:"varint,7,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`           // seconds by the provider's clock: its last login or change; older events are outdated
 	UntilLogin    bool   `protobuf:"varint,8,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"`  // the provider has disabled her, and her next login there lifts that
 	Disabled      bool   `protobuf:"varint,9,opt,name=disabled,proto3" json:"disabled,omitempty"`                        // the provider has disabled this account
+	Pauses        bool   `protobuf:"varint,1100,opt,name=pauses,proto3" json:"pauses,omitempty"`                         // that has only paused her agents
 	Answer        string `protobuf:"bytes,10,opt,name=answer,proto3" json:"answer,omitempty"`                            // hash of what the provider said about her at her last login
 	AnsweredAt    uint64 `protobuf:"varint,11,opt,name=answered_at,json=answeredAt,proto3" json:"answered_at,omitempty"` // Raft index of that login
 	unknownFields protoimpl.UnknownFields
@@ -509,7 +624,7 @@ type ProviderAccount struct {
 
 func (x *ProviderAccount) Reset() {
 	*x = ProviderAccount{}
-	mi := &file_fsm_state_signals_proto_msgTypes[3]
+	mi := &file_fsm_state_signals_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +636,7 @@ func (x *ProviderAccount) String() string {
 func (*ProviderAccount) ProtoMessage() {}
 
 func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_signals_proto_msgTypes[3]
+	mi := &file_fsm_state_signals_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +649,7 @@ func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProviderAccount.ProtoReflect.Descriptor instead.
 func (*ProviderAccount) Descriptor() ([]byte, []int) {
-	return file_fsm_state_signals_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_signals_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ProviderAccount) GetTenant() string {
@@ -600,6 +715,13 @@ func (x *ProviderAccount) GetDisabled() bool {
 	return false
 }
 
+func (x *ProviderAccount) GetPauses() bool {
+	if x != nil {
+		return x.Pauses
+	}
+	return false
+}
+
 func (x *ProviderAccount) GetAnswer() string {
 	if x != nil {
 		return x.Answer
@@ -648,7 +770,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\flast_refusal\x18\x0e \x01(\tR\vlastRefusal\x12\x1f\n" +
 	"\vverified_at\x18\x0f \x01(\x03R\n" +
 	"verifiedAt\x12\"\n" +
-	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xa5\x04\n" +
+	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xdd\x04\n" +
 	"\rProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -659,7 +781,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\tissued_at\x18\a \x01(\x03R\bissuedAt\x12)\n" +
 	"\rrefresh_token\x18\b \x01(\tB\x04\xa8\xb5\x18\x04R\frefreshToken\x12#\n" +
 	"\rrefresh_until\x18\t \x01(\x03R\frefreshUntil\x12\"\n" +
-	"\rid_token_hash\x18\x12 \x01(\tR\vidTokenHash\x12\x1a\n" +
+	"\rid_token_hash\x18\x12 \x01(\tR\vidTokenHash\x126\n" +
+	"\x06claims\x18\xcc\b \x01(\v2\x1d.keyraft.state.v1.LoginClaimsR\x06claims\x12\x1a\n" +
 	"\bsessions\x18\n" +
 	" \x03(\tR\bsessions\x12\x18\n" +
 	"\aclients\x18\v \x03(\tR\aclients\x12\x1d\n" +
@@ -671,7 +794,15 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\arenewed\x18\x11 \x01(\bR\arenewed\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\xbb\x02\n" +
+	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"D\n" +
+	"\vLoginClaims\x125\n" +
+	"\x06values\x18\xcc\b \x03(\v2\x1c.keyraft.state.v1.LoginClaimR\x06values\"^\n" +
+	"\n" +
+	"LoginClaim\x12\x13\n" +
+	"\x04name\x18\xcc\b \x01(\tR\x04name\x12\x19\n" +
+	"\x04json\x18\xcd\b \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\x12 \n" +
+	"\vin_userinfo\x18\xce\b \x01(\bR\n" +
+	"inUserinfo\"\xd4\x02\n" +
 	"\x0fProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -683,7 +814,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\bknown_at\x18\a \x01(\x03R\aknownAt\x12\x1f\n" +
 	"\vuntil_login\x18\b \x01(\bR\n" +
 	"untilLogin\x12\x1a\n" +
-	"\bdisabled\x18\t \x01(\bR\bdisabled\x12\x16\n" +
+	"\bdisabled\x18\t \x01(\bR\bdisabled\x12\x17\n" +
+	"\x06pauses\x18\xcc\b \x01(\bR\x06pauses\x12\x16\n" +
 	"\x06answer\x18\n" +
 	" \x01(\tR\x06answer\x12\x1f\n" +
 	"\vanswered_at\x18\v \x01(\x04R\n" +
@@ -701,22 +833,26 @@ func file_fsm_state_signals_proto_rawDescGZIP() []byte {
 	return file_fsm_state_signals_proto_rawDescData
 }
 
-var file_fsm_state_signals_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_fsm_state_signals_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_fsm_state_signals_proto_goTypes = []any{
 	(*Signals)(nil),         // 0: keyraft.state.v1.Signals
 	(*SignalStream)(nil),    // 1: keyraft.state.v1.SignalStream
 	(*ProviderLogin)(nil),   // 2: keyraft.state.v1.ProviderLogin
-	(*ProviderAccount)(nil), // 3: keyraft.state.v1.ProviderAccount
-	(*ServerTLS)(nil),       // 4: keyraft.state.v1.ServerTLS
+	(*LoginClaims)(nil),     // 3: keyraft.state.v1.LoginClaims
+	(*LoginClaim)(nil),      // 4: keyraft.state.v1.LoginClaim
+	(*ProviderAccount)(nil), // 5: keyraft.state.v1.ProviderAccount
+	(*ServerTLS)(nil),       // 6: keyraft.state.v1.ServerTLS
 }
 var file_fsm_state_signals_proto_depIdxs = []int32{
 	0, // 0: keyraft.state.v1.SignalStream.settings:type_name -> keyraft.state.v1.Signals
-	4, // 1: keyraft.state.v1.SignalStream.tls:type_name -> keyraft.state.v1.ServerTLS
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	6, // 1: keyraft.state.v1.SignalStream.tls:type_name -> keyraft.state.v1.ServerTLS
+	3, // 2: keyraft.state.v1.ProviderLogin.claims:type_name -> keyraft.state.v1.LoginClaims
+	4, // 3: keyraft.state.v1.LoginClaims.values:type_name -> keyraft.state.v1.LoginClaim
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_signals_proto_init() }
@@ -732,7 +868,7 @@ func file_fsm_state_signals_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_signals_proto_rawDesc), len(file_fsm_state_signals_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
