@@ -134,6 +134,7 @@ nav:
           - reference/revocation.md
           - reference/users.md
           - reference/identity-sources.md
+          - reference/provider-logins.md
           - reference/saml.md
           - reference/nodes.md
           - reference/bin.md

@@ -151,6 +151,8 @@ type Decision struct {
 	consentedResources []string    // set by checkConsent
 	user               *state.User // the local user, if any; set by checkAuthorization
 
+	login *state.ProviderLogin // on which the grant rests, if any; set by recordOrigin, which also gives user its claims
+
 	agent       *state.Client // the agent that gets the token, or else an agent that passed it on
 	exchangedID string        // jti of the subject token, if an agent takes part
 }
@@ -221,8 +223,8 @@ type Config struct {
 	NTLM func(ctx context.Context, v *state.View, client *state.Client, issuer string, message []byte) (*identity.TicketLogin, error)
 	// RefreshUser reloads a user from their directory. It fails if the user may no longer sign in there.
 	RefreshUser func(ctx context.Context, v *state.View, user *state.User) (*state.User, error)
-	// Recheck asks a user's identity provider about the login behind a refresh, if that is due.
-	Recheck func(ctx context.Context, v *state.View, a *state.Authorization) error
+	// Recheck asks a user's identity provider about the login behind a refresh, if that is due; see federation.Logins.Recheck.
+	Recheck func(ctx context.Context, v *state.View, g federation.Grant) (lifetime int64, err error)
 	// Subject returns a user's subject identifier and its sector for a client. If nil, the user id is used.
 	Subject SubjectFunc
 	// Introspector validates this server's tokens for token exchange.

@@ -71,7 +71,7 @@ func recordOrigin(in *Input, d *Decision) error {
 		return errLongChain
 	}
 	d.DerivedFrom = next.DerivedFrom
-	return nil
+	return takeLoginClaims(in, d)
 }
 
 // hasWithdrawnConsent goes by the user's ID. The withdrawal cannot name a pairwise subject that has had no token yet.
@@ -99,7 +99,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 	origin.Store = in.View.IdentitySourceOf(d.user)
 	origin.Provider = a.GetProvider()
 	if origin.Login = a.GetProviderLogin(); origin.Login != "" { // its revocation lasts only as long as access tokens
-		if login, err := in.View.ProviderLogin(in.Tenant.GetId(), a.GetUser(), origin.Login); login == nil {
+		if d.login, err = in.View.ProviderLogin(in.Tenant.GetId(), a.GetUser(), origin.Login); d.login == nil {
 			return origin, cmp.Or[error](err, errUserDenied.Because("the identity provider has ended the login"))
 		}
 	}

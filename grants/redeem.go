@@ -65,11 +65,7 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		return p.checkPresentedRefreshToken(ctx, x)
 	}
 
-	if rechecksNewGrant(x) && !x.in.inOutage {
-		if err := p.cfg.Recheck(ctx, x.in.View, d.Authorization); err != nil {
-			return err
-		}
-	}
+	p.limitNewGrant(x)
 
 	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()
@@ -85,41 +81,6 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		return err
 	}
 	return p.refuseUsedValue(ctx, x)
-}
-
-// checkPresentedRefreshToken notices the reuse of a refresh token, and asks its user's provider if that is due.
-func (p *Pipeline) checkPresentedRefreshToken(ctx context.Context, x *tokenRequest) error {
-	a := x.out.Authorization
-	// In outage mode, the provider's next refresh token could not be stored.
-	if err := p.checkRefreshToken(ctx, x.in.View, x); err != nil || x.in.inOutage || a.GetProvider() == "" {
-		return err
-	}
-
-	if a.GetProviderLogin() == "" && a.GetConfirmedAt() == 0 { // nothing tells more exactly when she signed in
-		a = proto.CloneOf(a)
-		a.ConfirmedAt = x.out.Rotated.family.GetCreatedAt() / 1000
-	}
-	return p.cfg.Recheck(ctx, x.in.View, a)
-}
-
-// rechecksNewGrant reports whether a new grant needs its login confirmed, as a refresh does. Otherwise signing in again with the
-// browser's session would avoid the recheck. With a provider whose every recheck must succeed, only the portal is worth that risk.
-func rechecksNewGrant(x *tokenRequest) bool {
-	a := x.out.Authorization
-	if x.in.View.IdentityProviderByID(x.in.Tenant.GetId(), a.GetProvider()).GetMaxUnconfirmed() > 0 {
-		return a.GetProviderLogin() != ""
-	}
-	return portalRecheckInterval(x) > 0
-}
-
-// portalRecheckInterval returns the recheck_after of the user's identity provider if the request is the portal's, and otherwise 0.
-// The portal refreshes only when its access token has expired, so that token must not outlast the interval.
-func portalRecheckInterval(x *tokenRequest) (seconds int64) {
-	if x.in.Client.GetId() != oauth.PortalClient {
-		return 0
-	}
-	provider := x.in.View.IdentityProviderByID(x.in.Tenant.GetId(), x.out.Authorization.GetProvider())
-	return provider.GetRecheckAfter()
 }
 
 // commitGrant stores the effects of a token request. It marks the code or assertion as used and stores the new

@@ -56,6 +56,7 @@ type Authentication struct {
 	Provider, ProviderSubject, ProviderSession, ProviderName string
 	ProviderLogin                                            string // ID of the state.ProviderLogin
 
+	BySAML  bool                // ProviderSubject is from a SAML assertion
 	Pending *state.PendingLogin // of a login at a provider
 }
 
@@ -78,7 +79,7 @@ func NameOfIndex(index string) string { return "\x00" + index }
 // unchanged.
 func (a *Authentication) recordProvider(row *state.Session) {
 	if a.Provider != "" {
-		if a.ProviderSubject != "" && a.ProviderLogin == "" { // a ProviderLogin remembers its sessions by itself
+		if a.BySAML { // the logouts of an OpenID provider find a session by its ProviderLogin
 			row.AddSAMLLogin(&state.SAMLLogin{
 				Provider: a.Provider, Subject: a.ProviderSubject, Session: a.ProviderSession, IssuedAt: a.Pending.GetIssuedAt(),
 			})

@@ -202,6 +202,7 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	}
 
 	alert, leaver := s.Mail.PrepareAlert(s.node, c), s.findLeaver(c)
+	endedLogins := federation.LoginsEndedBy(s.node.LocalView(), c)
 	result, err := s.Outage.Propose(ctx, audited)
 	if err != nil {
 		return result, err
@@ -212,6 +213,9 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 
 	if result.Err() == nil {
 		s.queueSignOuts(leaver)
+		if s.cfg.forkOf == nil {
+			s.providerLogins.RevokeAtProviders(endedLogins)
+		}
 		result = s.awaitAPIChange(ctx, c, result)
 		result = s.awaitGroupChange(ctx, c, result)
 	}

@@ -39,6 +39,8 @@ type Config struct {
 	// their zero values are the secure ones.
 	RSAKeys      tokens.RSAKeySource
 	PasswordCost seal.PasswordCost
+	// RecheckPatience lets tests on a slow machine wait longer than a second for an identity provider. No setting reaches it.
+	RecheckPatience time.Duration
 	// ConfigureGrants, if set, can replace dependencies of the token endpoint. It is meant for tests.
 	ConfigureGrants func(*grants.Config)
 	// Hooks lets the simulation replace the network and the disk.

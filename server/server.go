@@ -518,13 +518,6 @@ func serveOps(ctx context.Context, l net.Listener, h http.Handler, log *slog.Log
 	}
 }
 
-// flushConfirmations records the refresh tokens that the last requests have handed out.
-func (s *Server) flushConfirmations(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.ShutdownTimeout/10)
-	defer cancel()
-	s.services.Pipeline.FlushConfirmations(ctx)
-}
-
 // drainAndClose waits for running requests, transfers leadership and closes the stores.
 func (s *Server) drainAndClose() error {
 	start := time.Now()
@@ -535,7 +528,7 @@ func (s *Server) drainAndClose() error {
 	if err := s.http.Shutdown(half); err != nil {
 		s.log.Warn("requests were aborted during shutdown", "error", err)
 	}
-	s.flushConfirmations(ctx)
+	s.finishRefreshes(ctx)
 	s.finishResets(ctx)
 	wait := s.finishAudit(ctx)
 	err := s.closeNodeAndMail(ctx)

@@ -17,6 +17,7 @@ import (
 func (s *Services) buildSignals() {
 	s.providerLogins = &federation.Logins{
 		Broker: s.broker, Sessions: s.Sessions, TokensEnd: s.Revoker.TokensEnd, UpdateOtherAccounts: s.newSCIM().UpdateOtherAccounts,
+		Patience: s.cfg.RecheckPatience,
 		AsProvider: func(ctx context.Context, p *state.IdentityProvider) context.Context {
 			origin := audit.Origin{Tenant: p.GetTenant(), Actor: "identity provider " + p.GetName(), Address: httpapi.ClientIPFrom(ctx)}
 			return audit.WithOrigin(ctx, origin)

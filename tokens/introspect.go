@@ -167,12 +167,12 @@ func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (
 		return Introspection{}, err
 	}
 
+	a.DerivedFrom = c.DerivedFrom // claim rules find the token's login by it
 	if caller.isPrivileged() {
 		a.Detailed = true
 		a.Grant = c.Grant
 		a.Root = c.Root
 		a.RootClient = c.RootClient
-		a.DerivedFrom = c.DerivedFrom
 		a.Application = c.Application
 		a.Epoch = c.Epoch
 		a.Head = c.Head

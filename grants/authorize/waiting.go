@@ -1,10 +1,13 @@
 package authorize
 
 import (
+	"cmp"
 	"encoding/base64"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -115,7 +118,17 @@ func (e *Engine) newAuthorization(
 	a.ScopeGiven = r.GetScopeGiven()
 	a.SkippedConsent = client.SkipsConsent() && r.GetConsentedAt() == 0
 	a.Provider = login.Session.GetIdentityProvider()
-	a.ProviderLogin = login.Session.GetProviderLogin()
 	a.ConfirmedAt = login.Session.GetConfirmedAt()
-	return a, nil
+	at, err := federation.LoginFor(v, login.Session, OutlivesSession(v, r))
+	a.ProviderLogin = cmp.Or(at.GetId(), login.Session.GetProviderLogin())
+	return a, err
+}
+
+// OutlivesSession reports whether r asks for a grant that can be refreshed after the browser's session has ended: one with
+// offline_access, or that of a device.
+func OutlivesSession(v *state.View, r *state.AuthorizationRequest) bool {
+	if r.GetClientId() == "" || !slices.Contains(v.ClientOf(r).GetGrantTypes(), string(oauth.GrantRefreshToken)) {
+		return false
+	}
+	return r.GetWaiting() != "" || hasResponseType(r, "code") && slices.Contains(strings.Fields(r.GetScope()), "offline_access")
 }

@@ -111,6 +111,9 @@ func CompleteIntrospection(v *state.View, response *tokens.Introspection) (err e
 		if t.User, err = v.UserBySubject(response.Tenant, t.Subject); t.User != nil {
 			err = t.LoadConsent()
 		}
+		if err == nil {
+			t.User, err = identity.UserOfToken(v, t.User, response.DerivedFrom)
+		}
 		if err != nil {
 			return err
 		}

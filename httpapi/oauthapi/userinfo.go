@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/tokens"
@@ -145,7 +146,7 @@ func (h *userinfo) findUser(v *state.View, client *state.Client, s *tokens.Subje
 	if user.GetDisabled() || subject.Subject != s.Subject {
 		return nil, errToken.Because("the token's user is disabled, or has another subject by now")
 	}
-	return user, nil
+	return identity.UserOfToken(v, user, s.Claims.DerivedFrom)
 }
 
 // writeResponse sends the user's claims as JSON, or as a signed and/or encrypted JWT if the client registered

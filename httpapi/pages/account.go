@@ -145,7 +145,7 @@ func (x *pageRequest) requireUser(page string, maxAge int64) (authorize.CurrentL
 
 	r := x.p.Engine.NewPageRequest(x.view, x.tenant, page, maxAge)
 	r.LoginHint = login.User.GetUsername()
-	step, err := x.p.Engine.Next(x.view, r, login)
+	step, err := x.nextStep(r, &login)
 	if err != nil {
 		return login, err
 	}

@@ -88,7 +88,7 @@ func (p *pages) handleDecision(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	step, err := p.Engine.Next(x.view, r, login)
+	step, err := x.nextStep(r, &login)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
@@ -65,7 +66,7 @@ func duplicateParamError(r *state.AuthorizationRequest, err error, names []strin
 // complete. errKey is the message key of the previous attempt's error, or "".
 func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authorize.CurrentLogin, errKey string) error {
 	asked := r.GetScope() // Next narrows it
-	step, err := x.p.Engine.Next(x.view, r, login)
+	step, err := x.nextStep(r, &login)
 	if err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 		if x.mayNegotiate(r, login, errKey) {
 			return x.toNegotiate(r)
 		}
-		return x.renderLogin(r, errKey)
+		return x.askToSignIn(r, errKey)
 	case authorize.Factor:
 		return x.renderFactor(r, x.loginOfSession(login), errKey)
 	}
@@ -312,6 +313,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		AMR: amr, ACR: acr, Provider: r.GetProvider(), ProviderLogin: r.GetProviderLogin(), Ends: r.GetProviderEnds(),
 		ProviderSubject: r.GetProviderSubject(), ProviderSession: r.GetProviderSession(), ProviderName: r.GetProviderName(),
 		Pending: r.GetPending(), Factors: r.GetFactors(), Remember: r.GetRemember(),
+		BySAML: x.view.IdentityProviderByID(x.tenant, r.GetProvider()).GetKind() == federation.KindSAML,
 	}
 	if r.GetVouched() && !slices.Contains(amr, identity.AMRFactors) { // with a local second factor, the auth time is now
 		how.Earlier = true
@@ -371,7 +373,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	before := cmp.Or(old.Session, x.login.Idle)
 	full := a.ProviderSubject != "" && len(before.GetSamlLogins()) >= maxSAMLLogins
 	endsSooner := a.Ends != 0 && a.Ends+sessionEndTolerance < before.GetExpiresAt() // its tokens would outlive a shortened one
-	if before.GetUser() == user.GetId() && !full && !endsSooner {
+	if before.GetUser() == user.GetId() && !full && !endsSooner && x.mayRenew(before, a) {
 		a.Remember = a.Remember || x.login.Remember
 		s, err = x.p.Sessions.StepUp(x.ctx, x.view, before, user, a)
 	} else {

@@ -15,7 +15,7 @@ import (
 // complete, and otherwise to the next page.
 func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
 	asked := r.GetScope()
-	step, err := x.p.Engine.Next(x.view, r, login)
+	step, err := x.nextStep(r, &login)
 	if err != nil {
 		return err
 	}

@@ -175,6 +175,9 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	}
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 	x.noteClient(r)
+	if r.GetOfflineFor() != "" {
+		return x.finishOfflineLogin(r, a, isDown)
+	}
 	if repeats {
 		return x.beginProviderLogin(r, a.Provider.GetName(), a.Flow, true)
 	}

@@ -150,6 +150,7 @@ type pageRequest struct {
 
 	login     identity.BrowserSession // what currentSession has found in loginView
 	loginView *state.View
+	recheck   sessionRecheck
 
 	enrolled     *partialLogin // has just set up a first second factor, and gets recovery codes before the next step
 	loggedOutFor string        // ID of the client that asked for the logout

@@ -100,6 +100,7 @@ func testPageModels() map[string]any {
 		},
 		"told":      &decidedPage{Allowed: true},
 		"form_post": &formPost{Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}, {"code", "c"}}},
+		"onward":    &onwardPage{URL: "https://idp.example/authorize?state=" + hostile},
 	}
 }
 

@@ -98,6 +98,10 @@ func (p *pages) sendSAMLResponse(x *pageRequest) error {
 		return err
 	}
 
+	if user, err = identity.UserOfSession(x.view, user, login.Session); err != nil {
+		return err
+	}
+
 	hasRole := func(role string) bool { return x.view.HasRole(x.tenant, user, role) }
 	answer, err := p.Federation.AnswerSSO(x.ctx, x.view, w, login.Session, user, hasRole)
 	if err != nil {
@@ -142,7 +146,7 @@ func (x *pageRequest) requireSAMLLogin(w *federation.SSORequest) (authorize.Curr
 		r.AcrValues = []string{authorize.ACRFactors}
 	}
 
-	step, err := x.p.Engine.Next(x.view, r, login)
+	step, err := x.nextStep(r, &login)
 	switch {
 	case err != nil || step == authorize.Done && !mustRetry:
 		return login, err

@@ -75,6 +75,7 @@ type Broker struct {
 	silences  bounded.Map[string, time.Time] // when a recheck last got no answer, by provider ID
 	// missingRoles has the roles_claim that the last login has lacked, by provider ID.
 	missingRoles bounded.Map[string, string]
+	lastTokens   bounded.Map[string, lastToken] // what the last login has brought, by provider ID
 }
 
 // failure is an identity provider's last login error, kept in memory for the configuration check.
@@ -136,6 +137,8 @@ type LoginOptions struct {
 	Link   string // ID of the user who is linking an external account; "" for a normal login
 	// IsRepeated says that the provider has refused the first attempt with ErrRepeat.
 	IsRepeated bool
+	// IsOffline makes it the second authorization of somebody who is signed in; see Logins.NeedsOfflineLogin.
+	IsOffline bool
 }
 
 // loginState is the encrypted state that a browser carries during a login or logout at a provider.

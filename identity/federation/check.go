@@ -36,6 +36,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 	}
 	if p.GetKind() == KindSAML {
 		out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkSAMLProvider(ctx, p), l.lastLogin(p), l.checkRolesClaim(p))
+		out = append(out, l.describeLifetime(ctx, v, p)...)
 		metadataURL := oauth.EndpointURL(issuer, saml.MetadataPath)
 		return append(out, Finding{
 			"registration", true,
@@ -44,6 +45,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 		}), nil
 	}
 	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), checkOpenness(p), l.lastLogin(p), l.checkRolesClaim(p))
+	out = append(out, l.describeLifetime(ctx, v, p)...)
 	return append(out, Finding{
 		"registration", true,
 		fmt.Sprintf("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),

@@ -6,16 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 )
 
-// Logins records the logins at OpenID providers, and ends them when a provider says so (ADR 33). All fields are
-// required. It is safe for concurrent use.
+// Logins records the logins at identity providers, and ends them when a provider says so (ADR 33). All exported fields but
+// Patience are required. It is safe for concurrent use.
 type Logins struct {
 	*Broker
 	Sessions *identity.Sessions
@@ -25,6 +25,10 @@ type Logins struct {
 	UpdateOtherAccounts func(ctx context.Context, u *state.User) error
 	// AsProvider returns a context in which the audit log names p as the actor.
 	AsProvider func(ctx context.Context, p *state.IdentityProvider) context.Context
+	// Patience is how long a request waits for a recheck that it can do without. 0 is a second.
+	Patience time.Duration
+
+	background background
 }
 
 // Effect is what a signal asks for. Each of the first three includes those before it.
@@ -45,18 +49,12 @@ type Signal struct {
 	At                      int64  // Unix seconds by the sender's clock; later logins are not affected
 }
 
-// Admit returns the local user of an external login, as ResolveUser does. Unless she is disabled, it records a login
-// at an OpenID provider and returns its ID too.
+// Admit returns the local user of an external login, as ResolveUser does. Unless she is disabled, it records the login. id
+// names that record, or is "" if her session needs none.
 func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (user *state.User, id string, err error) {
 	p := a.Provider
 	if max(len(a.Subject), len(a.Session), len(a.Name)) > maxSubject {
 		return nil, "", l.rejectResponse(p, fmt.Errorf("its name for the user or the session is longer than %d bytes", maxSubject))
-	}
-	if p.GetKind() != KindOIDC {
-		if user, err = l.ResolveUser(ctx, v, a); err != nil {
-			return user, "", err
-		}
-		return user, "", l.limitSession(v, a, user)
 	}
 
 	if v, err = l.welcomeBack(ctx, v, a); err != nil {
@@ -66,33 +64,63 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		return user, "", err
 	}
 
-	login := &state.ProviderLogin{
-		Tenant: p.GetTenant(), User: user.GetId(), Id: randomToken(), Provider: p.GetId(),
-		Subject: a.Subject, ProviderSession: a.Session, IssuedAt: a.issuedAt,
+	login, err := l.newLogin(v, a, user.GetId(), randomToken())
+	if err != nil {
+		return nil, "", err
 	}
-	if p.GetRecheckAfter() > 0 {
-		login.IdTokenHash = outside.Hashed(a.issued.ID)
-		if login.RefreshToken, err = l.sealRefreshToken(v, p, login, a.issued); err != nil {
-			return nil, "", err
-		}
-		if login.RefreshUntil = a.issued.refreshUntil(l.nowSeconds(v)); login.GetRefreshToken() == "" && isStrict(p) {
-			l.reportFailure(p, errNoRefreshToken)
-		}
-	}
-	if login.GetRefreshToken() == "" {
-		if err := l.limitSession(v, a, user); err != nil {
-			return nil, "", err
-		}
-	}
+	l.noteToken(v, p, login)
 
 	c := &command.PutProviderLogin{Login: login, ExternalId: a.externalID, Answer: a.answer, Began: a.began}
 	if email := l.mapUser(a).Email; len(email) <= maxSubject {
 		c.Email = strings.ToLower(email)
 	}
-	if err = l.cfg.Propose.Commit(ctx, c); errors.Is(err, command.Disabled) || errors.Is(err, command.Stale) {
-		err = oauth.InvalidGrant.With("the user was changed during the login; sign in again").ShownAs("refusal.user_changed")
+	if err = l.commit(ctx, v, c); errors.Is(err, command.Disabled) || errors.Is(err, command.Stale) {
+		err = identity.ErrUserChanged
+	}
+	if p.GetKind() == KindSAML && login.GetClaims() == nil { // a node of format 2 would not sign such a session out by SAML
+		return user, "", err
 	}
 	return user, login.GetId(), err
+}
+
+// newLogin returns the record for an external login.
+func (l *Logins) newLogin(v *state.View, a *ExternalLogin, user, id string) (login *state.ProviderLogin, err error) {
+	p := a.Provider
+	login = &state.ProviderLogin{Tenant: p.GetTenant(), User: user, Id: id, Provider: p.GetId(), Claims: l.claimsOf(a)}
+	if p.GetKind() == KindSAML { // its NameID may be new each time, and its logouts find the session by themselves
+		login.Subject = a.externalID
+		login.IssuedAt = l.nowSeconds(v)
+		return login, nil
+	}
+
+	login.Subject = a.Subject
+	login.ProviderSession = a.Session
+	login.IssuedAt = a.issuedAt
+	if p.GetRecheckAfter() == 0 {
+		return login, nil
+	}
+
+	login.IdTokenHash = outside.Hashed(a.issued.ID)
+	if login.RefreshToken, err = l.sealRefreshToken(v, p, login, a.issued); hasToken(login) {
+		login.RefreshUntil = a.issued.refreshUntil(l.nowSeconds(v))
+	}
+	return login, err
+}
+
+// commit proposes c. Below feature level 3 it leaves out what that level has added: a login then holds no claims, like one from
+// before the upgrade, and a refusal's words end the user's agents.
+func (l *Logins) commit(ctx context.Context, v *state.View, c command.Command) error {
+	if v.Counters().Level < 3 {
+		switch c := c.(type) {
+		case *command.PutProviderLogin:
+			c.Login.Claims = nil
+		case *command.RecheckProviderLogin:
+			c.Claims = nil
+		case *command.SwitchProviderAccount:
+			c.PauseAgents = false
+		}
+	}
+	return l.cfg.Propose.Commit(ctx, c)
 }
 
 // welcomeBack enables a user whom a recheck has disabled, since her provider vouches for her again. It returns a view
@@ -388,7 +416,7 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 	c.Provider = a.GetProvider()
 	c.Subject = a.GetSubject()
 	c.RevokeUntil = l.TokensEnd(v, a.GetTenant())
-	if err := l.cfg.Propose.Commit(ctx, c); err != nil {
+	if err := l.commit(ctx, v, c); err != nil {
 		return fmt.Errorf("change a user for her provider: %w", err)
 	}
 	return l.cfg.Users.NotifyEndedSessions(ctx, user)
@@ -426,28 +454,48 @@ func (s Signal) covers(session string, at int64) bool {
 }
 
 func (l *Logins) endLoginsOf(ctx context.Context, v *state.View, a *state.ProviderAccount, s Signal) error {
-	logins, err := v.ProviderLogins(a.GetTenant(), a.GetUser())
+	logins, err := loginsAt(v, a.GetTenant(), a.GetUser(), a.GetProvider(), a.GetSubject())
 	if err != nil {
 		return err
 	}
+
+	endsAll := s.Effect != EndSessions
 	for _, login := range logins {
-		own := login.GetProvider() == a.GetProvider() && login.GetSubject() == a.GetSubject()
-		if own && s.covers(login.GetProviderSession(), login.GetIssuedAt()) {
-			if err := l.endLogin(ctx, login, s.Effect != EndSessions); err != nil {
-				return err
-			}
+		if !s.covers(login.GetProviderSession(), login.GetIssuedAt()) {
+			endsAll = false
+			continue
 		}
+		if err := l.endLogin(ctx, login, s.Effect != EndSessions, allSessions); err != nil {
+			return err
+		}
+	}
+	if endsAll {
+		l.RevokeAtProviders(logins)
 	}
 	return nil
 }
 
+// loginsAt returns a user's logins at one provider: those of one subject there, or with "" all.
+func loginsAt(v *state.View, tenant, user, provider, subject string) ([]*state.ProviderLogin, error) {
+	logins, err := v.ProviderLogins(tenant, user)
+	return slices.DeleteFunc(logins, func(login *state.ProviderLogin) bool {
+		return login.GetProvider() != provider || subject != "" && login.GetSubject() != subject
+	}), err
+}
+
+// whichSessions selects among the sessions that a login has started or renewed.
+type whichSessions bool
+
+const (
+	allSessions     whichSessions = false
+	restingSessions whichSessions = true // those that no later login has renewed
+)
+
 // endLogin ends the sessions of a login first, because nothing leads to them once its record is gone.
-func (l *Logins) endLogin(ctx context.Context, login *state.ProviderLogin, offline bool) error {
+func (l *Logins) endLogin(ctx context.Context, login *state.ProviderLogin, offline bool, which whichSessions) error {
 	for login != nil && (offline || !login.GetSignedOut()) {
-		for _, sid := range login.GetSessions() {
-			if err := l.Sessions.EndSession(ctx, login.GetTenant(), sid); err != nil {
-				return err
-			}
+		if err := l.endSessions(ctx, login, which); err != nil {
+			return err
 		}
 		err := l.cfg.Propose.Commit(ctx, &command.EndProviderLogin{
 			Tenant: login.GetTenant(), User: login.GetUser(), Id: login.GetId(), Offline: offline, EndedSessions: uint32(len(login.GetSessions())),
@@ -456,6 +504,28 @@ func (l *Logins) endLogin(ctx context.Context, login *state.ProviderLogin, offli
 			return err
 		}
 		if login, err = l.readLogin(ctx, login); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Logins) endSessions(ctx context.Context, login *state.ProviderLogin, which whichSessions) error {
+	for _, sid := range login.GetSessions() {
+		if which == restingSessions {
+			v, err := l.cfg.View(ctx, state.Linearizable)
+			if err != nil {
+				return err
+			}
+			session, err := v.Session(login.GetTenant(), sid)
+			if err != nil {
+				return err
+			}
+			if session.GetProviderLogin() != login.GetId() {
+				continue
+			}
+		}
+		if err := l.Sessions.EndSession(ctx, login.GetTenant(), sid); err != nil {
 			return err
 		}
 	}

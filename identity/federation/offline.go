@@ -25,22 +25,45 @@ const (
 // LoginOptions.IsRepeated.
 var ErrRepeat = errors.New("the provider has refused a login with offline_access")
 
-// askForRefreshToken adds to the authorization request u what makes p send a refresh token. It reports whether that is a scope,
-// which p may still refuse.
-func (l *Broker) askForRefreshToken(ctx context.Context, p *state.IdentityProvider, d *discovery, u *url.URL) (addsScope bool) {
-	wider := scopeOf(p) + " " + offlineAccess
+// askForRefreshToken adds to the authorization request u what makes p send a refresh token. It reports whether p may refuse the
+// request for that. isOffline is LoginOptions.IsOffline.
+func (l *Broker) askForRefreshToken(ctx context.Context, p *state.IdentityProvider, d *discovery, u *url.URL, isOffline bool) bool {
+	wider, addsScope := scopeOf(p)+" "+offlineAccess, false
 	switch {
-	case p.GetRecheckAfter() == 0 || isStrict(p):
-	case p.GetIssuer() == googleIssuer:
+	case !asksForTokens(p):
+	case isGoogle(d):
 		*u = withParameters(*u, "access_type", "offline")
-	case strings.HasSuffix(d.Token, "/protocol/openid-connect/token"):
-		// Keycloak sends one anyway. With offline_access it would drop the user's session, on which single sign-on and logout depend.
-	case !slices.Contains(d.Scopes, offlineAccess) || slices.Contains(strings.Fields(scopeOf(p)), offlineAccess):
-	case !l.refusesScope(ctx, p, *u, wider):
-		*u = withParameters(*u, "scope", wider)
-		return true
+	case hasOfflineScope(p):
+	case isKeycloak(d):
+		// It sends a token anyway. With offline_access in a first login, it would drop the session on which single sign-on depends.
+		addsScope = isOffline
+	default:
+		addsScope = slices.Contains(d.Scopes, offlineAccess) && !l.refusesScope(ctx, p, *u, wider)
 	}
-	return false
+	if addsScope {
+		*u = withParameters(*u, "scope", wider)
+	}
+
+	switch {
+	case isOffline && isKeycloak(d):
+		*u = withParameters(*u, "prompt", "none", "login_hint", "")
+	case isOffline:
+		*u = withParameters(*u, "prompt", "consent") // OpenID Connect Core §11
+	}
+	return addsScope || isOffline
+}
+
+// asksForTokens reports whether p is asked for more than its scope names, so that it sends refresh tokens.
+func asksForTokens(p *state.IdentityProvider) bool { return p.GetRecheckAfter() > 0 && !isStrict(p) }
+
+func hasOfflineScope(p *state.IdentityProvider) bool {
+	return slices.Contains(strings.Fields(scopeOf(p)), offlineAccess)
+}
+
+func isGoogle(d *discovery) bool { return strings.HasSuffix(d.Authorization, "/o/oauth2/v2/auth") }
+
+func isKeycloak(d *discovery) bool {
+	return strings.HasSuffix(d.Token, "/protocol/openid-connect/token")
 }
 
 // refusesScope reports whether p refuses the request u with a wider scope. Some providers then show an error page, from which no

@@ -40,13 +40,15 @@ type discovery struct {
 	JWKS          string   `json:"jwks_uri"`
 	Userinfo      string   `json:"userinfo_endpoint"`
 	EndSession    string   `json:"end_session_endpoint"`
+	Revocation    string   `json:"revocation_endpoint"`
 	Scopes        []string `json:"scopes_supported"`
 	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 	SendsIss      bool     `json:"authorization_response_iss_parameter_supported"` // RFC 9207
 	// MutualTLS holds the endpoints for a client with a certificate (RFC 8705 §5).
 	MutualTLS struct {
-		Token    string `json:"token_endpoint"`
-		Userinfo string `json:"userinfo_endpoint"`
+		Token      string `json:"token_endpoint"`
+		Userinfo   string `json:"userinfo_endpoint"`
+		Revocation string `json:"revocation_endpoint"`
 	} `json:"mtls_endpoint_aliases"`
 }
 
@@ -83,6 +85,7 @@ func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
 	if len(p.GetTls().GetClientCertificate()) > 0 {
 		d.Token = cmp.Or(d.MutualTLS.Token, d.Token)
 		d.Userinfo = cmp.Or(d.MutualTLS.Userinfo, d.Userinfo)
+		d.Revocation = cmp.Or(d.MutualTLS.Revocation, d.Revocation)
 	}
 	return d, nil
 }
@@ -137,7 +140,7 @@ func (l *Broker) beginOIDCLogin(
 
 	u.RawQuery = query.Encode()
 	if opts.Link == "" && !opts.IsRepeated {
-		k.Offline = l.askForRefreshToken(ctx, p, d, u)
+		k.Offline = l.askForRefreshToken(ctx, p, d, u, opts.IsOffline)
 	}
 	return &Redirect{URL: u.String()}, nil
 }

@@ -61,19 +61,32 @@ func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string
 			return err
 		}
 		for _, p := range providers {
-			if login := state.LoginToRecheck(logins, p.GetId()); login != nil && !user.GetDisabled() {
-				ask("provider "+p.GetId(), func() error { return l.recheckLogin(ctx, v, login) })
+			if login := state.LoginToRecheck(logins, p.GetId()); login != nil {
+				ask("provider "+p.GetId(), func() error { return l.recheckOwner(ctx, v, p, user, login) })
 			}
 		}
 	}
 	return lastErr
 }
 
-// recheckLogin is Recheck without a grant, so a refusal is no error.
-func (l *Logins) recheckLogin(ctx context.Context, v *state.View, login *state.ProviderLogin) error {
-	err := l.confirmLogin(ctx, v, &state.Authorization{
-		Tenant: login.GetTenant(), User: login.GetUser(), Provider: login.GetProvider(), ProviderLogin: login.GetId(),
-	})
+// recheckOwner is Recheck without a grant, so a refusal is no error. It also asks about a user whom a refusal has disabled, since
+// a confirmation brings her back.
+func (l *Logins) recheckOwner(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, user *state.User, login *state.ProviderLogin,
+) error {
+	if user.GetDisabled() {
+		if account, err := accountOf(v, login); !account.GetUntilLogin() {
+			return err
+		}
+	}
+	if l.nowMillis(v) < max(login.GetCheckedAt(), login.GetClaimedUntil())+1000*p.GetRecheckAfter() {
+		return nil
+	}
+	if l.isSilent(p) {
+		return errNotAsked
+	}
+
+	err := l.awaitAnswer(ctx, p, login, askTimeout+storeTimeout)
 	if errors.Is(err, oauth.InvalidGrant) {
 		return nil
 	}

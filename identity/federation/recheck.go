@@ -3,113 +3,106 @@ package federation
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
-	"net/url"
-	"slices"
-	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/outside"
-	"github.com/keyraft/keyraft/tokens/destination"
+)
+
+// A login lasts as long as the provider's (ADR 33). This file decides when the provider is asked, and what its answer, or the lack
+// of one, means for a grant.
+
+// Times of rechecks, in seconds.
+const (
+	// shortToken is the time left below which a provider's token is used at every refresh, but only once in shortRecheck.
+	shortToken   = 2 * 3600
+	shortRecheck = 60
+	// unconfirmedLifetime is that of the tokens for a login that the provider should have confirmed, and has not.
+	unconfirmedLifetime = 5 * 60
+	// redeemTime is how long after the recheck at an authorization its code may be redeemed.
+	redeemTime = 60
 )
 
 const (
-	// askTimeout limits the request to a provider, and storeTimeout the write of its answer. Together they are shorter
-	// than a claim.
-	askTimeout   = 8 * time.Second
-	storeTimeout = 15 * time.Second
-	claimPause   = 50 * time.Millisecond
+	defaultPatience = time.Second
+	// overduePatience multiplies it for a request that fails without an answer. Clients give up after about five seconds, and a
+	// refresh that succeeds after that makes their next attempt look like theft.
+	overduePatience = 4
 	// silencePause is how long a node leaves a provider alone that has not answered, so that refreshes need not wait for it.
 	silencePause = 30 * time.Second
-
-	maxRefreshToken = 16 << 10 // bytes
-	maxRechecks     = 64       // of one provider at a time
 )
 
 var (
-	errNoRefreshToken = errors.New("it sends no refresh token, so its users must sign in again after recheck_after; add offline_access to scope")
-	errLoginEnded     = oauth.InvalidGrant.With("the user's identity provider no longer confirms this login; take the user through the login again")
-	errNotAsked       = oauth.TemporarilyUnavailable.With("the user's identity provider must confirm this login, and cannot be asked now; try again with the same refresh token").WithRetryAfter(5)
+	errLoginEnded = oauth.InvalidGrant.
+			With("the user's identity provider no longer confirms this login; take the user through the login again")
+	errLapsed   = errLoginEnded.Because("the provider's refresh token has expired")
+	errNotAsked = oauth.TemporarilyUnavailable.
+			With("the user's identity provider must confirm this login, and cannot be asked now; try again with the same refresh token").
+			WithRetryAfter(5)
 )
 
-// goneMarks are the parts of an error_description, in lower case, by which Keycloak, Entra ID, Google and Auth0 say
-// that an account is disabled or deleted. Any other invalid_grant may only mean that a session has ended.
-var goneMarks = []string{"user disabled", "unknown user", "aadsts50057:", "aadsts50034:", "account has been deleted", "user is blocked"}
+// Grant is a grant or a session that rests on a login at a provider.
+type Grant struct {
+	Tenant, User, Provider string
+	Login                  *state.ProviderLogin // nil if it names none
+	ConfirmedAt            int64                // without Login: when she signed in, in Unix seconds
+	IsOffline              bool                 // it outlives the browser's session
+}
 
-// Recheck asks the provider whether the login behind a grant still holds, if it has not said so within recheck_after. If it refuses
-// the user, or the login has gone unconfirmed for too long, Recheck ends the login and returns invalid_grant. A provider that does
-// not answer causes temporarily_unavailable only if it has no max_unconfirmed. The error is command.Stale if the user has lost a
-// role since v.
-func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorization) error {
-	p := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
+// Recheck asks the provider whether the login behind a grant still holds, if that is due. It returns how many seconds new tokens may
+// last, or 0 if the provider sets no limit.
+//
+// The error is invalid_grant if the login has ended, temporarily_unavailable if it needs an answer that has not come, and
+// command.Stale if the user or the login's claims have changed since v.
+func (l *Logins) Recheck(ctx context.Context, v *state.View, g Grant) (lifetime int64, err error) {
+	p := v.IdentityProviderByID(g.Tenant, g.Provider)
 	if p.GetRecheckAfter() == 0 && isStrict(p) {
-		return nil
+		return 0, nil
 	}
-	before, err := v.User(a.GetTenant(), a.GetUser())
+	if l.nowSeconds(v) < dueAt(p, g.Login, l.nowSeconds(v)) {
+		return l.judge(ctx, v, p, g)
+	}
+
+	needsAnswer, err := l.isOverdue(v, p, g)
 	if err != nil {
-		return err
+		return 0, err
 	}
-
-	err = l.confirmLogin(ctx, v, a)
-	if isExcused := !isStrict(p) && errors.Is(err, oauth.TemporarilyUnavailable); err != nil && !isExcused {
-		return err
-	}
-
-	v, err = l.cfg.View(ctx, state.Stale) // this node has seen the outcome
-	if err != nil {
-		return err
-	}
-	after, err := v.User(a.GetTenant(), a.GetUser())
-	if err != nil {
-		return err
-	}
-	if !slices.Equal(before.GetRoles(), after.GetRoles()) {
-		return command.Stale
-	}
-	return nil
-}
-
-// confirmLogin is Recheck for a caller who has decided nothing by the user's roles, and wants to know if the provider is down.
-func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Authorization) error {
-	p := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
-	if a.GetProviderLogin() == "" && !isStrict(p) {
-		isOverdue, err := l.isOverdue(v, p, a.GetUser(), a.GetConfirmedAt())
-		if isOverdue {
-			return errOverdue
-		}
-		return err
-	}
-
-	login, err := v.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
+	patience := cmp.Or(l.Patience, defaultPatience)
 	switch {
-	case err != nil:
-		return err
-	case login == nil:
-		return errLoginEnded.Because("the login at the provider is not on record")
-	case !isStrict(p) && (login.GetRefreshToken() == "" || p.GetRecheckAfter() == 0):
-		return l.endIfOverdue(ctx, v, p, login)
-	case !l.isRecheckDue(v, p, login):
-		return nil
-	case !isStrict(p) && l.isSilent(p):
-		return errNotAsked
+	case needsAnswer:
+		err = l.awaitAnswer(ctx, p, g.Login, overduePatience*patience)
+	case l.isSilent(p) || l.hasJustFailed(v, p, g.Login):
+		err = errNotAsked
+	default:
+		err = l.awaitAnswer(ctx, p, g.Login, patience)
 	}
-	return l.claimAndAsk(ctx, v, p, login)
+
+	switch {
+	case errors.Is(err, oauth.TemporarilyUnavailable) && !needsAnswer:
+		return unconfirmedLifetime, nil
+	case err != nil:
+		return 0, err
+	}
+	return l.judgeAnswer(ctx, v, p, g)
 }
 
-// isRecheckDue reports whether recheck_after has passed since the last confirmation. Unless p is strict, a failed attempt counts too.
-func (l *Logins) isRecheckDue(v *state.View, p *state.IdentityProvider, login *state.ProviderLogin) bool {
-	now, last := max(l.cfg.Now().UnixMilli(), v.Clock()), login.GetCheckedAt()
-	if !isStrict(p) && login.GetClaimedUntil() <= now {
-		last = max(last, login.GetClaimedUntil())
+// dueAt returns from when a login, which may be nil, needs a recheck. Both times are Unix seconds.
+func dueAt(p *state.IdentityProvider, login *state.ProviderLogin, now int64) int64 {
+	interval := p.GetRecheckAfter()
+	if interval == 0 || !hasToken(login) {
+		return now + state.Never
 	}
-	return p.GetRecheckAfter() > 0 && now >= last+1000*p.GetRecheckAfter()
+	if until := login.GetRefreshUntil(); until != 0 && until-now <= shortToken {
+		interval = min(interval, shortRecheck)
+	}
+	return login.GetCheckedAt()/1000 + interval
 }
+
+func (l *Broker) nowMillis(v *state.View) int64 { return max(l.cfg.Now().UnixMilli(), v.Clock()) }
 
 // isSilent reports whether p has just left a recheck of this node without an answer.
 func (l *Logins) isSilent(p *state.IdentityProvider) bool {
@@ -117,324 +110,101 @@ func (l *Logins) isSilent(p *state.IdentityProvider) bool {
 	return ok && l.cfg.Now().Sub(at) < min(silencePause, time.Duration(p.GetRecheckAfter())*time.Second)
 }
 
-// claimAndAsk rechecks a login, or waits for the request that is doing so.
-func (l *Logins) claimAndAsk(ctx context.Context, v *state.View, p *state.IdentityProvider, login *state.ProviderLogin) error {
-	wait, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	leave, err := l.rechecks.AcquireSlot(wait, p.GetId(), 1)
-	if err != nil {
-		return errNotAsked.Because("too many refreshes wait for this provider")
-	}
-	defer leave()
-
-	d, err := l.loadDiscovery(wait, p)
-	if err != nil {
-		l.silences.Store(p.GetId(), l.cfg.Now())
-		return l.notAsked(p, err)
-	}
-	claim := nextStep(login, 0)
-	claim.Claim = true
-	switch err := l.cfg.Propose.Commit(ctx, claim); {
-	case errors.Is(err, command.Stale), errors.Is(err, command.Conflict), errors.Is(err, command.NotFound):
-		return l.awaitRecheck(ctx, wait.Done(), login)
-	case err != nil:
-		return err
-	}
-
-	// The provider may replace the token, so its answer must be stored even if the request ends or enters outage mode.
-	detached, stop := context.WithTimeout(context.Background(), askTimeout+storeTimeout)
-	defer stop()
-	return l.askProvider(detached, v, p, d, login) //nolint:contextcheck // see above
+// hasJustFailed reports whether a recheck of the login has confirmed nothing a moment ago.
+func (l *Logins) hasJustFailed(v *state.View, p *state.IdentityProvider, login *state.ProviderLogin) bool {
+	age := l.nowMillis(v) - login.GetClaimedUntil()
+	return age >= 0 && age < 1000*min(p.GetRecheckAfter(), shortRecheck)
 }
 
-// nextStep returns the command for a recheck of login, of which this node has done some steps already.
-func nextStep(login *state.ProviderLogin, done uint64) *command.RecheckProviderLogin {
-	return &command.RecheckProviderLogin{Tenant: login.GetTenant(), User: login.GetUser(), Id: login.GetId(), Round: login.GetRound() + done}
-}
-
-func (l *Logins) notAsked(p *state.IdentityProvider, err error) error {
-	l.reportFailure(p, fmt.Errorf("recheck a login: %w", err))
-	return errNotAsked.Because("the recheck has failed; check the identity provider")
-}
-
-// awaitRecheck returns the outcome of the recheck that another request has begun.
-func (l *Logins) awaitRecheck(ctx context.Context, timeout <-chan struct{}, seen *state.ProviderLogin) error {
-	for {
-		login, err := l.readLogin(ctx, seen)
-		switch {
-		case err != nil:
-			return err
-		case login == nil:
-			return errLoginEnded
-		case login.GetClaimedUntil() == 0:
-			return nil
-		case login.GetClaimedUntil() <= l.cfg.Now().UnixMilli():
-			return errNotAsked
-		}
-		select {
-		case <-timeout:
-			return errNotAsked
-		case <-time.After(claimPause):
-		}
-	}
-}
-
-// askProvider uses the refresh token of a login that this node has claimed (RFC 6749 §6).
-func (l *Logins) askProvider(
-	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin,
-) error {
-	if login.GetRefreshToken() == "" {
-		return l.settleRefused(ctx, v, p, login, nil)
-	}
-	token, err := l.boundSecrets().Open(v, refreshLabel(p, login), secretDestination(p, d.Token), login.GetRefreshToken())
-	if errors.Is(err, destination.ErrMoved) || errors.Is(err, destination.ErrKeys) {
-		return l.settleRefused(ctx, v, p, login, nil)
-	}
-
-	var got *tokenResponse
-	brief, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	if err == nil {
-		got, err = l.requestTokens(brief, v, p, d, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {string(token)}})
-	}
-
-	outcome := nextStep(login, 1)
+// judge is Recheck for a login about which there is nothing to ask now.
+func (l *Logins) judge(ctx context.Context, v *state.View, p *state.IdentityProvider, g Grant) (lifetime int64, err error) {
+	// A token that ends with the provider's session cannot carry an offline grant, which then counts as having none.
+	hadNoOfflineToken := g.IsOffline && !isOfflineLogin(g.Login) && !isStrict(p)
 	switch {
-	case err != nil:
-		l.silences.Store(p.GetId(), l.cfg.Now())
-	case got.status == http.StatusOK && got.Access != "":
-		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
-		outcome.Renewed = err == nil
-		err = cmp.Or(err, l.dropLostRoles(brief, v, p, d, login, got))
-		outcome.Confirm = err == nil
-		outcome.RefreshUntil = got.refreshUntil(l.nowSeconds(v))
-	case got.refusesToken(p):
-		return l.settleRefused(ctx, v, p, login, got)
-	default: // a wrong client secret must not sign everybody out
-		outcome.Renewed = got.status/100 == 4 && !lacksAnswer(login)
-		err = fmt.Errorf("its token endpoint answers %d %.60q", got.status, got.Error)
+	case hasLapsed(g.Login) && !hadNoOfflineToken:
+		return 0, errLapsed
+	case !hasToken(g.Login) || p.GetRecheckAfter() == 0:
+		return 0, l.endIfOverdue(ctx, v, p, g)
+	}
+	return halfOfRest(g.Login, l.nowSeconds(v)), nil
+}
+
+// judgeAnswer is judge after a recheck. before is the view on which the caller has decided.
+func (l *Logins) judgeAnswer(ctx context.Context, before *state.View, p *state.IdentityProvider, g Grant) (lifetime int64, err error) {
+	v, err := l.cfg.View(ctx, state.Stale) // this node has seen the outcome
+	if err != nil {
+		return 0, err
+	}
+	claims := g.Login.GetClaims()
+	if g.Login, err = v.ProviderLogin(g.Tenant, g.User, g.Login.GetId()); g.Login == nil {
+		return 0, cmp.Or[error](err, errLoginEnded)
+	}
+	if lifetime, err = l.judge(ctx, v, p, g); err != nil {
+		return 0, err
+	}
+	if !proto.Equal(claims, g.Login.GetClaims()) {
+		return 0, command.Stale
 	}
 
-	storeErr := insist(ctx, func() error { return l.cfg.Propose.Commit(ctx, outcome) })
+	user, err := v.User(g.Tenant, g.User)
+	if err != nil {
+		return 0, err
+	}
+	if state.WasWrittenBetween(user.GetGeneration(), before.Index(), v.Index()) {
+		return 0, command.Stale
+	}
+	return lifetime, nil
+}
+
+// halfOfRest returns a lifetime after which a client refreshes while the provider's token is still good, or 0 if that has no known end.
+func halfOfRest(login *state.ProviderLogin, now int64) (seconds int64) {
+	if login.GetRefreshUntil() == 0 {
+		return 0
+	}
+	return max((login.GetRefreshUntil()-now)/2, shortRecheck)
+}
+
+// FirstLifetime is the result of Recheck for a new grant, whose login was rechecked at the authorization. now is in Unix seconds.
+func FirstLifetime(v *state.View, login *state.ProviderLogin, now int64) (seconds int64) {
+	p := v.IdentityProviderByID(login.GetTenant(), login.GetProvider())
 	switch {
-	case errors.Is(storeErr, command.NotFound):
-		return errLoginEnded
-	case err != nil:
-		return l.notAsked(p, err)
-	case errors.Is(storeErr, command.Stale): // an earlier attempt was committed after all
+	case !hasToken(login) || p.GetRecheckAfter() == 0:
+		return 0
+	case login.GetClaimedUntil() != 0 || now > dueAt(p, login, now)+redeemTime:
+		return unconfirmedLifetime
+	}
+	return halfOfRest(login, now)
+}
+
+// RecheckSession is Recheck for a browser's session. With isOffline, it also asks about the login on which an offline grant would
+// rest. If that has ended, the error is only command.Stale.
+func (l *Logins) RecheckSession(ctx context.Context, v *state.View, s *state.Session, isOffline bool) error {
+	if s.GetIdentityProvider() == "" {
 		return nil
 	}
-	return storeErr
-}
 
-// refusesToken reports whether the response to a refresh is about its token, and not about the provider's health or our credential.
-// Not all providers say that with invalid_grant, but a strict one's users are signed out for nothing else.
-func (r *tokenResponse) refusesToken(p *state.IdentityProvider) bool {
-	switch {
-	case r.status >= http.StatusTooManyRequests:
-		return false
-	case r.Error == string(oauth.InvalidGrant):
-		return true
-	}
-	return !isStrict(p) && r.refusesRequest()
-}
-
-// refusesRequest reports whether a token endpoint knows our client, but does not give it what it has asked for.
-func (r *tokenResponse) refusesRequest() bool {
-	aboutClient := r.Error == string(oauth.InvalidClient) || r.Error == string(oauth.UnauthorizedClient)
-	isPassing := r.Error == string(oauth.TemporarilyUnavailable) || r.Error == string(oauth.ServerError)
-	return (r.status == http.StatusBadRequest || r.status == http.StatusForbidden) && r.Error != "" && !aboutClient && !isPassing
-}
-
-// dropLostRoles takes from a login's user the roles that the provider's new tokens no longer give.
-func (l *Logins) dropLostRoles(
-	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
-) error {
-	roles, isKnown, err := l.readRoles(ctx, v, p, d, login, got)
-	if err != nil || !isKnown {
+	login, err := LoginFor(v, s, false)
+	if err != nil {
 		return err
 	}
-	for {
-		v, err := l.cfg.View(ctx, state.Linearizable)
-		if err != nil {
-			return err
-		}
-		user, err := l.findCreated(v, login)
-		if user != nil {
-			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, roles, p)
-		}
-		if !errors.Is(err, command.Stale) {
-			return err
-		}
-	}
-}
-
-// findCreated returns the account that has the roles of a login's subject, or nil. The login may have led to a linked one.
-func (l *Logins) findCreated(v *state.View, login *state.ProviderLogin) (*state.User, error) {
-	accounts, err := v.ProviderAccounts(login.GetTenant(), login.GetUser(), login.GetProvider())
-	for _, account := range accounts {
-		if account.GetSubject() == login.GetSubject() {
-			return l.cfg.Users.FindProvisioned(v, login.GetTenant(), login.GetProvider(), account.GetExternalId())
-		}
-	}
-	return nil, err
-}
-
-// readRoles returns the roles claim after a refresh, as a login would find it. It is not known if it belongs into the ID token,
-// of which a refresh need not bring a new one (OpenID Connect Core §12.2).
-func (l *Logins) readRoles(
-	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
-) (roles json.RawMessage, isKnown bool, err error) {
-	user, err := l.findCreated(v, login)
-	claims := map[string]json.RawMessage{}
+	g := Grant{Tenant: s.GetTenant(), User: s.GetUser(), Provider: s.GetIdentityProvider(), Login: login}
 	switch {
-	case user == nil || p.GetRolesClaim() == "":
-		return nil, false, err
-	case got.ID != "" && outside.Hashed(got.ID) != login.GetIdTokenHash():
-		t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
-		if err != nil {
-			return nil, false, err
-		}
-		if t.Claims.Subject != login.GetSubject() {
-			return nil, false, errors.New("its ID token names another user")
-		}
-		claims = t.fields
-	case !user.GetRolesInUserinfo():
-		return nil, false, nil
-	default:
-		claims["sub"], _ = json.Marshal(login.GetSubject()) // a string always encodes
-	}
-
-	if roles = findRoles(p, claims); roles != nil {
-		return roles, true, nil
-	}
-	err = l.mergeUserinfo(ctx, p, d, got.Access, claims)
-	mergeAccessTokenRoles(p, got.Access, claims)
-	return findRoles(p, claims), true, err
-}
-
-// insist repeats a write until the cluster has answered or ctx ends.
-func insist(ctx context.Context, write func() error) error {
-	for {
-		err := write()
-		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(claimPause):
-		}
-	}
-}
-
-// settleRefused deals with a claimed login whose refresh token is of no more use. refusal is nil if there was none to ask with.
-// The login ends, and the error is invalid_grant, if the provider refuses the user or is strict. Otherwise it goes on unconfirmed.
-func (l *Logins) settleRefused(
-	ctx context.Context, v *state.View, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse,
-) error {
-	ctx = l.AsProvider(ctx, p)
-	ends := isStrict(p)
-	err := insist(ctx, func() error {
-		isGone, err := l.disableIfGone(ctx, p, login, refusal)
-		if err != nil {
-			return err
-		}
-		if ends = ends || isGone; ends {
-			return l.endLogin(ctx, login, true)
-		}
-
-		if err := l.endIfOverdue(ctx, v, p, login); err != nil {
-			return err
-		}
-		drop := nextStep(login, 1)
-		drop.DropToken = true
-		return l.cfg.Propose.Commit(ctx, drop)
-	})
-
-	switch {
-	case !ends && errors.Is(err, command.NotFound):
+	case s.GetProviderLogin() == "":
+		g.ConfirmedAt = cmp.Or(s.GetConfirmedAt(), s.GetCreatedAt()/1000)
+	case login == nil:
 		return errLoginEnded
-	case !ends && (err == nil || errors.Is(err, command.Stale)): // an earlier attempt was committed after all
-		return nil
-	case err != nil:
-		return err // the client tries again, and so do we
-	case refusal == nil:
-		return errLoginEnded.Because("no usable refresh token of the provider is stored for this login")
 	}
-	return errLoginEnded.Because("the provider has refused its refresh token")
-}
-
-// disableIfGone disables the user of a login if the refusal, which may be nil, is about her, and reports whether it is.
-func (l *Logins) disableIfGone(
-	ctx context.Context, p *state.IdentityProvider, login *state.ProviderLogin, refusal *tokenResponse,
-) (isGone bool, err error) {
-	if refusal == nil {
-		return false, nil
-	}
-	v, err := l.cfg.View(ctx, state.Linearizable)
-	if err != nil {
-		return false, err
-	}
-	accounts, err := v.ProviderAccounts(login.GetTenant(), login.GetUser(), p.GetId())
-	if err != nil {
-		return false, err
+	_, errOwn := l.Recheck(ctx, v, g)
+	if !isOffline || errOwn != nil && !errors.Is(errOwn, command.Stale) {
+		return errOwn
 	}
 
-	text := strings.ToLower(textOf(refusal.Description))
-	saysGone := slices.ContainsFunc(goneMarks, func(mark string) bool { return strings.Contains(text, mark) })
-	i := slices.IndexFunc(accounts, func(a *state.ProviderAccount) bool { return a.GetSubject() == login.GetSubject() })
-	if i < 0 {
-		return saysGone, nil
+	if g.Login, err = LoginFor(v, s, true); err != nil || !hasToken(g.Login) || g.Login.GetId() == login.GetId() {
+		return cmp.Or(err, errOwn)
 	}
-	account, now := accounts[i], l.nowSeconds(v)
-	mayBeGone := p.GetRecheckDisables() && refusal.Error == string(oauth.InvalidGrant) && !hasHarmlessCause(login, account, now)
-	if !saysGone && !mayBeGone {
-		return false, nil
+	g.IsOffline = true
+	if _, err = l.Recheck(ctx, v, g); errors.Is(err, oauth.InvalidGrant) {
+		return command.Stale
 	}
-
-	// The provider's clock may be ahead of ours, so only their order tells which logins began too early to enable her again.
-	if v, err = l.recordLogout(ctx, p, Signal{Subject: account.GetSubject()}); err != nil {
-		return true, err
-	}
-	accounts, err = l.addOtherAccounts(v, p, []*state.ProviderAccount{account}, DisableAccount)
-	for _, account := range accounts {
-		disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
-		err = errors.Join(err, l.switchAccount(ctx, v, account, disable))
-	}
-	return true, err
-}
-
-// hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.
-func hasHarmlessCause(login *state.ProviderLogin, account *state.ProviderAccount, now int64) bool {
-	expired := login.GetRefreshUntil() != 0 && now >= login.GetRefreshUntil()-providerClockSkew
-	mayBeReplaced := lacksAnswer(login) || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
-	return login.GetSignedOut() || expired || mayBeReplaced
-}
-
-// lacksAnswer reports whether the provider may have replaced the login's refresh token in an answer that was lost.
-func lacksAnswer(login *state.ProviderLogin) bool {
-	return login.GetClaimedUntil() != 0 && !login.GetRenewed()
-}
-
-func refreshLabel(p *state.IdentityProvider, login *state.ProviderLogin) string {
-	return secretLabel(p) + "/refresh token/" + login.GetId() + "/" + p.GetClientId()
-}
-
-// sealRefreshToken returns the refresh token of a response for storage, or "" if it has none.
-func (l *Logins) sealRefreshToken(
-	v *state.View, p *state.IdentityProvider, login *state.ProviderLogin, got *tokenResponse,
-) (string, error) {
-	if got.Refresh == "" || len(got.Refresh) > maxRefreshToken {
-		return "", nil
-	}
-	return l.boundSecrets().Seal(v, refreshLabel(p, login), secretDestination(p, got.endpoint), []byte(got.Refresh))
-}
-
-// refreshUntil returns when the refresh token expires, in Unix seconds, or 0 if the provider does not say.
-func (r *tokenResponse) refreshUntil(now int64) int64 {
-	if lifetime := secondsOf(r.RefreshLifetime); lifetime > 0 {
-		return now + lifetime
-	}
-	return 0
+	return cmp.Or(err, errOwn)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// A login through a provider lasts while somebody can confirm it (ADR 33): the provider at a recheck, or a SCIM source or a stream
-// of events by not reporting that the user has left.
+// A login that its provider does not answer for lasts while somebody confirms the person (ADR 33): the provider at another login or
+// recheck, or a SCIM source or a stream of events by not reporting that she has left.
 
 // The defaults of a provider's recheck_after and max_unconfirmed, in seconds.
 const (
@@ -41,25 +41,13 @@ func (l *Broker) unconfirmedLimit(v *state.View, p *state.IdentityProvider, user
 
 // wouldReportLeaving reports whether an event of p, or one of its SCIM sources, would disable the user here if she left.
 func (l *Broker) wouldReportLeaving(v *state.View, p *state.IdentityProvider, userID string) (bool, error) {
-	if signals := p.GetSignals(); signals.GetDelivery() != "" {
-		stream, err := v.SignalStream(p.GetTenant(), "identity-providers/"+p.GetName())
-		if err != nil {
-			return false, err
-		}
-		isByHand := signals.GetAudience() != "" // its events are not known
-		disables := func(event string) bool { return strings.HasSuffix(event, "/account-disabled") }
-		if isByHand || slices.ContainsFunc(stream.GetEvents(), disables) {
-			return true, nil
-		}
+	if isSignalled, err := signalsLeavers(v, p); isSignalled || err != nil {
+		return isSignalled, err
 	}
 
-	sources, err := v.ScimSources(p.GetTenant())
-	if err != nil {
-		return false, err
-	}
-	sources = slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != p.GetName() || s.GetDisabled() })
+	sources, err := enabledSourcesOf(v, p)
 	if len(sources) == 0 {
-		return false, nil
+		return false, err
 	}
 	user, err := v.User(p.GetTenant(), userID)
 	if user == nil {
@@ -68,36 +56,76 @@ func (l *Broker) wouldReportLeaving(v *state.View, p *state.IdentityProvider, us
 	return l.isJoined(v, p, sources, user)
 }
 
-// isOverdue reports whether a user's login at p has gone unconfirmed for too long. confirmedAt is in Unix seconds.
-func (l *Broker) isOverdue(v *state.View, p *state.IdentityProvider, userID string, confirmedAt int64) (bool, error) {
-	if l.nowSeconds(v) < confirmedAt+p.GetMaxUnconfirmed() {
+// signalsLeavers reports whether p has a stream that delivers account-disabled.
+func signalsLeavers(v *state.View, p *state.IdentityProvider) (bool, error) {
+	if p.GetSignals().GetDelivery() == "" {
 		return false, nil
 	}
-	limit, err := l.unconfirmedLimit(v, p, userID)
+	stream, err := v.SignalStream(p.GetTenant(), "identity-providers/"+p.GetName())
+	isByHand := p.GetSignals().GetAudience() != "" // its events are not known
+	disables := func(event string) bool { return strings.HasSuffix(event, "/account-disabled") }
+	return err == nil && (isByHand || slices.ContainsFunc(stream.GetEvents(), disables)), err
+}
+
+func enabledSourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, error) {
+	sources, err := v.ScimSources(p.GetTenant())
+	return slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != p.GetName() || s.GetDisabled() }), err
+}
+
+// isOverdue reports whether a grant has gone unconfirmed at p for too long. Any login or recheck of the same person counts, unless
+// every recheck must succeed.
+func (l *Broker) isOverdue(v *state.View, p *state.IdentityProvider, g Grant) (bool, error) {
+	now, confirmedAt := l.nowSeconds(v), max(g.ConfirmedAt, confirmationOf(g.Login))
+	switch {
+	case isStrict(p):
+		return hasToken(g.Login) || now >= confirmedAt+p.GetRecheckAfter(), nil
+	case now < confirmedAt+p.GetMaxUnconfirmed():
+		return false, nil
+	}
+
+	confirmedAt, err := LastConfirmation(v, p, g.User, g.Login.GetSubject())
+	if err != nil || now < confirmedAt+p.GetMaxUnconfirmed() {
+		return false, err
+	}
+	limit, err := l.unconfirmedLimit(v, p, g.User)
 	return limit > 0, err
 }
 
-// endIfOverdue ends a login that p cannot confirm, once its time is over, and then returns invalid_grant.
-func (l *Logins) endIfOverdue(ctx context.Context, v *state.View, p *state.IdentityProvider, login *state.ProviderLogin) error {
-	isOverdue, err := l.isOverdue(v, p, login.GetUser(), login.GetCheckedAt()/1000)
+// LastConfirmation returns when p has last vouched for a user, by a login or at a recheck, in Unix seconds. It goes by one of her
+// subjects there, or with "" by all.
+func LastConfirmation(v *state.View, p *state.IdentityProvider, user, subject string) (at int64, err error) {
+	logins, err := loginsAt(v, p.GetTenant(), user, p.GetId(), subject)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if !isOverdue {
-		return nil
+	for _, login := range logins {
+		at = max(at, confirmationOf(login))
 	}
 
-	if err := l.endLogin(l.AsProvider(ctx, p), login, true); err != nil {
+	accounts, err := v.ProviderAccounts(p.GetTenant(), user, p.GetId()) // they remember a login whose record is gone
+	for _, account := range accounts {
+		if !account.GetDisabled() && (subject == "" || account.GetSubject() == subject) {
+			at = max(at, account.GetKnownAt())
+		}
+	}
+	return at, err
+}
+
+// confirmationOf returns when the provider has last vouched for a login, which may be nil, in Unix seconds.
+func confirmationOf(login *state.ProviderLogin) int64 {
+	if isOfflineLogin(login) && !hasToken(login) && login.GetRound() == 0 { // it records a refusal
+		return 0
+	}
+	return login.GetCheckedAt() / 1000
+}
+
+// endIfOverdue ends the login of a grant for which p cannot be asked, once its time is over, and then returns invalid_grant.
+func (l *Logins) endIfOverdue(ctx context.Context, v *state.View, p *state.IdentityProvider, g Grant) error {
+	if isOverdue, err := l.isOverdue(v, p, g); !isOverdue {
+		return err
+	}
+	if err := l.endLogin(l.AsProvider(ctx, p), g.Login, true, restingSessions); err != nil {
 		return err
 	}
 	return errOverdue
-}
-
-// limitSession keeps the session of a login that its provider cannot confirm from outlasting the login.
-func (l *Broker) limitSession(v *state.View, a *ExternalLogin, user *state.User) error {
-	limit, err := l.unconfirmedLimit(v, a.Provider, user.GetId())
-	if end := l.nowSeconds(v) + limit; limit > 0 && (a.Ends == 0 || end < a.Ends) {
-		a.Ends = end
-	}
-	return err
 }

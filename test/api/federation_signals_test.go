@@ -790,7 +790,7 @@ func TestThePortalAsksTheProviderAgain(t *testing.T) {
 			return who["signed_in"] == false
 		},
 		"when she signs in with her browser's session": func(t *testing.T, f *signalFixture) bool {
-			return f.Open(t, "/portal/login").URL.Query().Get("error") == "login_failed"
+			return strings.HasPrefix(f.Open(t, "/portal/login").Header.Get("Location"), f.corp.URL)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

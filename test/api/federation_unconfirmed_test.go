@@ -4,7 +4,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -59,7 +58,7 @@ func TestAUserWhomHerProviderRefusesStopsRefreshing(t *testing.T) {
 
 func TestRefreshesSucceedWhileTheProviderCannotTell(t *testing.T) {
 	t.Parallel()
-	f := newSignalFixture(t, object{"recheck_after": 1, "max_unconfirmed": 1, "signals": nil})
+	f := newSignalFixture(t, object{"recheck_after": 1, "signals": nil})
 	_, offline := f.loginAtCorp(nil)
 
 	f.refuseRefreshes("invalid_client", "")
@@ -77,27 +76,6 @@ func TestRefreshesSucceedWhileTheProviderCannotTell(t *testing.T) {
 	testwait.Until(t, "a refusal", func() bool { return f.refreshStatus(offline) == 400 })
 }
 
-func TestALoginWhoseTokenHasExpiredLastsUntilItIsOverdue(t *testing.T) {
-	t.Parallel()
-	for _, code := range []string{"invalid_grant", "invalid_request"} {
-		t.Run(code, func(t *testing.T) {
-			t.Parallel()
-			f := newSignalFixture(t, object{"recheck_after": 1, "signals": nil})
-			online, offline := f.loginAtCorp(nil)
-			f.refuseRefreshes(code, "Token is not active")
-			f.refreshUntilAsked(offline)
-			f.expectLive(true, online)
-			asked := f.corp.State().Refreshes
-
-			f.patch(corpProvider, 200, `{"max_unconfirmed":1}`)
-			testwait.Until(t, "its end", func() bool { return f.refreshStatus(offline) == 400 })
-			f.expectLive(false, online)
-			assert.Equal(t, asked, f.corp.State().Refreshes, "a refused token is not tried again")
-			assert.Equal(t, true, f.Expect(200, "GET", "/admin/v1/users/"+subjectOf(t, online), nil).JSON["enabled"])
-		})
-	}
-}
-
 func TestALoginWithoutARefreshTokenLastsUntilItIsOverdue(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"oidc", "saml"} {
@@ -113,27 +91,6 @@ func TestALoginWithoutARefreshTokenLastsUntilItIsOverdue(t *testing.T) {
 			testwait.Until(t, "its end", func() bool { return f.refreshStatus(grant) == 400 })
 		})
 	}
-}
-
-func TestALoginLastsIfSomebodyWouldReportThatItsUserHasLeft(t *testing.T) {
-	t.Parallel()
-	p := newFakeProvider(t, nil)
-	p.patch("tenants/default", 200, `{"session_lifetime":"240h"}`)
-	sessionDays := func(sub string) int {
-		session, err := p.node.LocalView().Session("default", text(p.login(object{"sub": sub}), "sid"))
-		require.NoError(t, err)
-		return int(time.Until(time.Unix(session.GetExpiresAt(), 0)).Round(24*time.Hour) / (24 * time.Hour))
-	}
-	assert.Equal(t, 1, sessionDays("ada"))
-
-	newSCIMClient(&p.fixture.Client, "hr", `"identity_provider":"corp"`).addUser("bea", `"externalId":"bea"`)
-	assert.Equal(t, 10, sessionDays("bea"))
-	assert.Equal(t, 1, sessionDays("ada"), "the source does not know her")
-
-	p.patch(corpProvider, 200, `{"max_unconfirmed":"72h"}`)
-	assert.Equal(t, 3, sessionDays("ada"))
-	p.patch(corpProvider, 200, `{"signals":{"delivery":"push","audience":"stream"}}`)
-	assert.Equal(t, 10, sessionDays("ada"))
 }
 
 func TestAskingForARefreshTokenFailsNoLogin(t *testing.T) {

@@ -172,13 +172,22 @@ func (c *corp) signIn() *employee {
 		"&redirect_uri=https://app.example/cb&code_challenge_method=S256&code_challenge="+challenge)
 	there := apitest.NewClient(t, c.realm.URL, "")
 	login := there.Expect(200, "GET", browser.Open(t, findURL("/login/provider", page.Text)).ExternalURL.RequestURI(), nil)
-	var cookies []string
-	for _, line := range login.Header.Values("Set-Cookie") {
-		cookies = append(cookies, strings.Split(line, ";")[0])
+	cookiesOf := func(r apitest.Response) string {
+		var cookies []string
+		for _, line := range r.Header.Values("Set-Cookie") {
+			cookies = append(cookies, strings.Split(line, ";")[0])
+		}
+		return strings.Join(cookies, "; ")
 	}
 	action := findURL(realmPath+"/login-actions/authenticate", login.Body)
-	back := there.Expect(302, "POST", action, credentials, "Cookie", strings.Join(cookies, "; ")).Header.Get("Location")
-	page = browser.SubmitForm(t, browser.Open(t, strings.TrimPrefix(back, c.api.Base)), "decision", "allow")
+	signedIn := there.Expect(302, "POST", action, credentials, "Cookie", cookiesOf(login))
+	back := signedIn.Header.Get("Location")
+	page = browser.Open(t, strings.TrimPrefix(back, c.api.Base))
+	if again := page.ExternalURL; again != nil { // for an offline token
+		back = there.Expect(302, "GET", again.RequestURI(), nil, "Cookie", cookiesOf(signedIn)).Header.Get("Location")
+		page = browser.Open(t, strings.TrimPrefix(back, c.api.Base))
+	}
+	page = browser.SubmitForm(t, page, "decision", "allow")
 	got := c.web.Await(200, "POST", "/oauth2/token", url.Values{
 		"grant_type": {"authorization_code"}, "code": page.RedirectQuery(t)["code"],
 		"redirect_uri": {"https://app.example/cb"}, "code_verifier": {verifier},

@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // patientFlags keep a slow machine from causing elections, refusals and halts. No load balancer needs a delay at the stop.
@@ -71,6 +72,7 @@ func Launch(t *testing.T, flags map[string]string, change func(*server.Config)) 
 	cfg.Stdout = in
 	cfg.RSAKeys = testkey.GenerateRSA
 	cfg.PasswordCost = testkey.PasswordCost
+	cfg.RecheckPatience = testwait.Patience
 	cfg.Hooks.ConfigureNode = func(c *cluster.Config) {
 		c.UnsafeNoSync = true
 		if flags["data-dir"] == "" {
