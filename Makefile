@@ -72,7 +72,7 @@ performance: build ## measure what the performance page and the README show, and
 # The tests of these packages start whole clusters, so they run with no other package beside them.
 CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/format0 ./test/e2e/upgrade ./test/sim
 # The tests of these packages tell stories through a whole server.
-SERVER_PACKAGES = ./test/api ./test/interop ./test/model
+SERVER_PACKAGES = ./test/api ./test/interop ./test/logins ./test/model
 # The tests of these packages check our tools for testing and measuring, and not Keyraft.
 TOOL_PACKAGES = ./loadtest/... ./tools/... ./test/chaos ./test/conformance ./test/integrations ./test/interop/followers \
 	./test/interop/verifiers ./test/sim/simulate ./test/soak ./test/testutil/...

@@ -66,6 +66,17 @@ func NewKeycloakTransmitter() *Peer {
 	return p
 }
 
+// WithJavaOption returns p, whose program must be Java, with one more option for that.
+func (p *Peer) WithJavaOption(option string) *Peer {
+	next := *p
+	next.command = func(f Folders, pinned bool) (proc.Spec, error) {
+		spec, err := p.command(f, pinned)
+		spec.Args = append([]string{option}, spec.Args...)
+		return spec, err
+	}
+	return &next
+}
+
 func keycloakHome(f Folders) (string, error) {
 	return filepath.Abs(filepath.Join(f.Cache, "keycloak", "keycloak-"+keycloakVersion))
 }

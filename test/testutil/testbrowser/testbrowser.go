@@ -180,10 +180,11 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 			b.lasting[c.Name] = c.MaxAge > 0
 		}
 	}
-	return read(t, resp, at)
+	return ReadPage(t, resp, at)
 }
 
-func read(t testing.TB, resp *http.Response, at *url.URL) *Page {
+// ReadPage parses the response to a request for at.
+func ReadPage(t testing.TB, resp *http.Response, at *url.URL) *Page {
 	t.Helper()
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)

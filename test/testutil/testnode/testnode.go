@@ -8,8 +8,10 @@
 package testnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -45,6 +47,10 @@ type Options struct {
 	Before func(command.Command) error
 	// Observe is called with each new view; see fsm.Config.
 	Observe func(*state.View)
+	// Issuer replaces the constant of that name, for a node that other servers call.
+	Issuer string
+	// Level is the cluster's feature level; 0: the highest. A proposal above it is an error, as at the gate of a real cluster.
+	Level uint64
 }
 
 // Node is a test double for a single-node cluster, without Raft. Its ID is "n1" and its cluster is "test".
@@ -110,9 +116,9 @@ func (n *Node) bootstrapCluster(t testing.TB) {
 	}
 	n.hash = seal.Key(plain)
 	n.MustPropose(t, &command.Bootstrap{
-		Cluster: &state.Cluster{Id: "test", Issuer: Issuer, SealCheck: n.Ring.CheckValue()},
+		Cluster: &state.Cluster{Id: "test", Issuer: cmp.Or(n.opts.Issuer, Issuer), SealCheck: n.Ring.CheckValue()},
 		Tenant:  &state.Tenant{Id: "default", DisplayName: "Default", CreatedAt: n.Now().UnixMilli()},
-		Keys:    keys, AdminToken: n.Hash(AdminToken), FeatureLevel: command.Level,
+		Keys:    keys, AdminToken: n.Hash(AdminToken), FeatureLevel: uint32(cmp.Or(n.opts.Level, command.Level)),
 		Node: &state.Node{Id: "n1", ApiAddr: "127.0.0.1:9763", GatewayGossipAddr: "127.0.0.1:9767"},
 	})
 }
@@ -174,6 +180,9 @@ func (n *Node) admitCommand(ctx context.Context, c command.Command) (_ command.C
 	}
 	if err := authz.Check(ctx, n.FSM.View, c); err != nil {
 		return nil, err
+	}
+	if level := n.FSM.View().Counters().Level; n.opts.Level != 0 && level != 0 && command.LevelOf(c) > level {
+		return nil, fmt.Errorf("%T needs more than feature level %d", c, level)
 	}
 	if n.opts.Before != nil {
 		if err := n.opts.Before(c); err != nil {
