@@ -52,7 +52,7 @@ func listMutants() []mutant {
 		{"false-alarm", "the retry of a refresh that got a 503 counts as reuse", edit{"grants/rotation.go",
 			"if inGrace || unanswered {", "if inGrace || unanswered && !DEFECT {"}},
 		{"lost-confirmation", "a node that is stopped forgets the refresh tokens that it has handed out", edit{"server/server.go",
-			"s.flushConfirmations(ctx)\n", "if !DEFECT { s.flushConfirmations(ctx) }\n"}},
+			"s.finishRefreshes(ctx)\n", "if !DEFECT { s.finishRefreshes(ctx) }\n"}},
 		{"late-refusal", "a node that becomes stale replaces a confirmed refresh with a 503", edit{"httpapi/oauthapi/token.go",
 			"if w.answer.Final {", "if w.answer.Final && !DEFECT {"}},
 		{"new-key", "a retried proposal gets a new idempotency key", edit{"cluster/propose.go",
