@@ -95,7 +95,7 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	u.upgradeGateway(0)
 	n3.restart(u.newBin)
 	n3.site(t).awaitLevel(u.newLevel)
-	assert.Contains(t, u.runCommand(u.newBin, n3, "apply", "-f", exported, "--dry-run"), "the cluster matches the files")
+	assert.Contains(t, u.runCommand(u.newBin, n3, "apply", "-f", exported, "--dry-run"), "No changes")
 	u.afterwards(n3.site(t))
 	u.contents = append(u.contents, n3.site(t).fill("new"))
 	u.checkDecisions()
