@@ -31,6 +31,7 @@ type browser struct {
 	buttons   int               // how often she has pressed the provider's
 	last      *testbrowser.Page // nil after a network error
 	isLocal   bool              // she uses her password at Keyraft instead of that button
+	isRefused bool              // her password has failed, and she tries it no more
 }
 
 func newBrowser(t *testing.T, user string) *browser {
@@ -94,7 +95,7 @@ func (b *browser) choose(p *testbrowser.Page, hasTyped bool) *navigation {
 		values.Set("decision", "allow")
 	}
 	if values.Has("password") {
-		if hasTyped {
+		if b.isRefused = b.isRefused || hasTyped; b.isRefused {
 			return nil
 		}
 		b.passwords++

@@ -228,7 +228,7 @@ func (k otherKeyraft) register(_ *testing.T, n *node) object {
 	secret := k.create("clients", object{
 		"client_id": "keyraft", "grant_types": []string{"authorization_code", "refresh_token"}, "skip_consent": true,
 		"id_token_signed_response_alg": "ES256",
-		"redirect_uris": []string{n.url + "/login/callback/corp"}, "scope": "openid profile email staff offline_access",
+		"redirect_uris":                []string{n.url + "/login/callback/corp"}, "scope": "openid profile email staff offline_access",
 	}).Field("client_secret")
 	maps.Copy(record, object{"issuer": k.issuer, "client_id": "keyraft", "client_secret": secret, "scope": "openid profile email staff"})
 	return record
