@@ -214,6 +214,6 @@ export const forms = {
     return { page, opens: ['Manage', 'Choose scopes'], prepare: tick(n), edits: record, stores: { scopes: [n] } }
   },
   'parts/signals Signals': async (n) => (await provider(n), {
-    page: `/identity-providers/provider/${n}?tab=signals`, presses: 'Apply', edits: `/identity-providers/${n}`, types: { 'Ask again at a refresh after': '7' }, stores: { recheck_after: 420 }, theirs: { max_unconfirmed: 7200 }, clash: { recheck_after: 600 },
+    page: `/identity-providers/provider/${n}?tab=signals`, presses: 'Apply', edits: `/identity-providers/${n}`, types: { 'Ask the provider again after': '7' }, stores: { recheck_after: 420 }, theirs: { max_unconfirmed: 7200 }, clash: { recheck_after: 600 },
   }),
 }

@@ -42,8 +42,8 @@ export const Signals = ({ id, of, now }: Props) => {
     audience: s.audience ?? '',
     poll_url: s.poll_url ?? '',
     logout_audiences: s.logout_audiences ?? [],
-    recheck_after: String(now.recheck_after || ''),
-    max_unconfirmed: String(now.max_unconfirmed || ''),
+    recheck_after: String(now.recheck_after ?? ''),
+    max_unconfirmed: String(now.max_unconfirmed ?? ''),
     recheck_disables: now.recheck_disables ?? false,
   }))
   const v = form.values
@@ -54,8 +54,8 @@ export const Signals = ({ id, of, now }: Props) => {
       ...(stream.client_id ? { bearer_token: '' } : { client_secret: '' }),
       poll_url: pollsByHand(stream) ? stream.poll_url : '',
     },
-    recheck_after: numberOf(recheck_after),
-    max_unconfirmed: numberOf(max_unconfirmed),
+    recheck_after: recheck_after ? numberOf(recheck_after) : null,
+    max_unconfirmed: max_unconfirmed ? numberOf(max_unconfirmed) : null,
     recheck_disables,
   })
   const save = useAct(async () => {
@@ -76,14 +76,24 @@ export const Signals = ({ id, of, now }: Props) => {
         <Failure error={status.error} />
         {status.data && <Copyable label={t('signals.logout_url')} value={status.data.logout_url} />}
         {isProvider ? (
-          <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
+          <DurationInput
+            label={t('signals.recheck')}
+            description={t('signals.recheck_help')}
+            preset={15 * 60}
+            {...form.pick('recheck_after')}
+          />
         ) : (
           <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />
         )}
         {isProvider && (
-          <DurationInput label={t('signals.unconfirmed')} description={t('signals.unconfirmed_help')} {...form.pick('max_unconfirmed')} />
+          <DurationInput
+            label={t('signals.unconfirmed')}
+            description={t('signals.unconfirmed_help')}
+            preset={24 * 3600}
+            {...form.pick('max_unconfirmed')}
+          />
         )}
-        {v.recheck_after && (
+        {isProvider && v.recheck_after !== '0' && (
           <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />
         )}
         <NativeSelect
