@@ -417,6 +417,8 @@ paths:
   /admin/v1/lockouts/{id}: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1lockouts~1{id}'}
   /admin/v1/users/{id}/sessions: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1sessions'}
   /admin/v1/users/{id}/sessions/{sid}: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1sessions~1{sid}'}
+  /admin/v1/users/{id}/grants: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1grants'}
+  /admin/v1/users/{id}/grants/{grant}: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1grants~1{grant}'}
   /admin/v1/users/{id}/consents: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1consents'}
   /admin/v1/users/{id}/consents/{client}: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1consents~1{client}'}
   /admin/v1/users/{id}/credentials: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1credentials'}

@@ -116,6 +116,8 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 		if c.Family, err = p.newRefreshFamily(x.in.View, x.in.Tenant, client, x, out); err != nil {
 			return err
 		}
+	} else {
+		c.Family = p.recordOfDevice(x, out)
 	}
 
 	recordsLogin := a.GetSession() != "" || a.GetSector() != ""

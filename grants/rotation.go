@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/outage"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -117,7 +118,7 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 // reportReuse revokes the family of a replaced token and returns invalid_grant. It returns nil instead if, by the
 // cluster's clock, the previous token's grace period has not ended yet.
 func (p *Pipeline) reportReuse(ctx context.Context, r *rotation) error {
-	result, err := p.cfg.Propose(ctx, &command.RotateRefresh{
+	result, err := p.cfg.Propose(audit.WithGrant(ctx, r.family.GetAuthorization()), &command.RotateRefresh{
 		Tenant: r.tenant(), Family: r.family.GetId(), Presented: r.hash[:], Next: r.hash[:], ExpiresAt: r.family.GetExpiresAt(),
 	})
 	if err == nil && result.Reject == command.InGrace {

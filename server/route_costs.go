@@ -19,7 +19,7 @@ var readCosts = map[httpapi.Cost]string{
 		/admin/v1/pending-changes /admin/v1/plans /admin/v1/roles /admin/v1/scim-sources /admin/v1/scim-sources/{id}/unjoined
 		/admin/v1/scopes /admin/v1/scopes/{id}/usage /admin/v1/service-providers /admin/v1/subscriptions /admin/v1/tenants
 		/admin/v1/tenants/{id}/admin-tokens /admin/v1/trusted-issuers /admin/v1/user-stores /admin/v1/users
-		/admin/v1/users/{id}/consents /admin/v1/users/{id}/sessions /admin/v1/webhooks
+		/admin/v1/users/{id}/consents /admin/v1/users/{id}/grants /admin/v1/users/{id}/sessions /admin/v1/webhooks
 
 		/devportal/v1/apis /devportal/v1/apis/{id} /devportal/v1/apis/{id}/document /devportal/v1/applications
 		/devportal/v1/applications/{id}/apis /devportal/v1/applications/{id}/key-managers /devportal/v1/bin /devportal/v1/subscriptions

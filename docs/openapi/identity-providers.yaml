@@ -425,6 +425,9 @@ components:
           client_id: {type: string, maxLength: 512, description: Keyraft's client ID at the provider}
           private_key: {format: password, description: 'A key in PEM format or as a JWK, which signs client assertions in place of `client_secret`. For Microsoft, add its certificate. It is shown and kept like `client_key`, and "" removes it'}
           private_key_id: {type: string, maxLength: 512, description: The `kid` of that key at the provider}
+          assertion_audience: {type: string, description: 'The `aud` of those assertions: `issuer` or `token_endpoint`. If omitted, the stored one is kept. A first key gets `issuer`, or `token_endpoint` below feature level 3'}
+          token_endpoint_auth_method: {type: string, description: 'How the client secret is sent: `client_secret_basic` or `client_secret_post`. Defaults to the first, unless the discovery document rules that out. Needs feature level 3'}
+          local_logout: {type: boolean, description: 'If true, a logout here does not sign the user out at the provider. Needs feature level 3'}
           ca_certificates: {$ref: 'common.yaml#/x-properties/ca_certificates'}
           client_certificate: {$ref: 'common.yaml#/x-properties/client_certificate'}
           client_key: {$ref: 'common.yaml#/x-properties/client_key'}

@@ -269,6 +269,30 @@ paths:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
         <<: *page-errors
+    post:
+      operationId: returnFromProviderByPost
+      tags: [Login]
+      summary: Receive the login callback from an OpenID Connect provider, in the response mode `form_post`
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: provider, in: path, required: true, schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                state: {type: string}
+                code: {type: string}
+                iss: {type: string}
+                error: {type: string}
+                error_description: {type: string}
+      responses:
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *form-errors
   /login/ended/{provider}:
     post:
       operationId: loginEndedElsewhere

@@ -397,6 +397,40 @@ paths:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
         <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
+  /admin/v1/users/{id}/grants:
+    get:
+      operationId: listUserGrants
+      tags: [Users]
+      summary: List a user's devices and offline grants
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: *index
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/UserGrantList'}
+        <<: *read-problems
+  /admin/v1/users/{id}/grants/{grant}:
+    delete:
+      operationId: endUserGrant
+      tags: [Users]
+      summary: End a device or an offline grant and revoke its tokens
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - {name: grant, in: path, required: true, schema: {type: string, minLength: 1}}
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Done'}
+        <<: *read-problems
+        '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/users/{id}/consents:
     get:
       operationId: listUserConsents
@@ -576,6 +610,22 @@ components:
         amr: {type: array, items: {type: string}, description: 'Authentication methods (RFC 8176): `pwd`, `otp`, `pop` for a passkey, `mfa` for two factors'}
         user_agent: {type: string}
         address: {type: string}
+    UserGrantList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/UserGrant'}}
+        next_cursor: {type: string}
+    UserGrant:
+      type: object
+      description: Access that outlasts the user's sessions, because she has approved it for a device or with `offline_access`
+      required: [id, client_id, scopes, created_at, expires_at]
+      properties:
+        id: {type: string}
+        client_id: {type: string}
+        scopes: {type: array, items: {type: string}}
+        created_at: {type: integer, format: int64, description: 'In seconds since 1970, like `expires_at`'}
+        expires_at: {type: integer, format: int64, description: When it ends unless a refresh extends it}
     ConsentList:
       type: object
       required: [items]

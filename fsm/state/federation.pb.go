@@ -33,12 +33,14 @@ type IdentityProvider struct {
 	Kind            string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // oidc, saml
 	DisplayName     string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Disabled        bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Order           int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                     // position on the login page
-	Issuer          string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                    // iss of its ID tokens, or its SAML entity id
-	ClientId        string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // Keyraft's client id at the provider
-	ClientSecret    string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`   // sealed
-	PrivateKey      []byte                 `protobuf:"bytes,30,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`         // sealed; signs client assertions, and then client_secret is not used
-	PrivateKeyId    string                 `protobuf:"bytes,31,opt,name=private_key_id,json=privateKeyId,proto3" json:"private_key_id,omitempty"` // its kid at the provider
+	Order           int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                                 // position on the login page
+	Issuer          string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                                // iss of its ID tokens, or its SAML entity id
+	ClientId        string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                            // Keyraft's client id at the provider
+	ClientSecret    string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`               // sealed
+	PrivateKey      []byte                 `protobuf:"bytes,30,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`                     // sealed; signs client assertions, and then client_secret is not used
+	PrivateKeyId    string                 `protobuf:"bytes,31,opt,name=private_key_id,json=privateKeyId,proto3" json:"private_key_id,omitempty"`             // its kid at the provider
+	AssertsToIssuer bool                   `protobuf:"varint,1300,opt,name=asserts_to_issuer,json=assertsToIssuer,proto3" json:"asserts_to_issuer,omitempty"` // aud of those assertions is the issuer, and not the token endpoint
+	AuthMethod      string                 `protobuf:"bytes,1301,opt,name=auth_method,json=authMethod,proto3" json:"auth_method,omitempty"`                   // how client_secret is sent; "": as its discovery document says
 	Tls             *ServerTLS             `protobuf:"bytes,32,opt,name=tls,proto3" json:"tls,omitempty"`
 	SigningAlg      string                 `protobuf:"bytes,35,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"` // of its RSA keys that name none; "": RS256
 	Scope           string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
@@ -58,6 +60,7 @@ type IdentityProvider struct {
 	RolesByName     *bool                  `protobuf:"varint,240,opt,name=roles_by_name,json=rolesByName,proto3,oneof" json:"roles_by_name,omitempty"` // each of its roles gives the role of that name; unset: only while role_mapping is empty
 	ClaimMapping    []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
 	TrustAuthTime   bool                   `protobuf:"varint,23,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"` // if the provider sends no authentication time, use the current time
+	LocalLogout     bool                   `protobuf:"varint,1302,opt,name=local_logout,json=localLogout,proto3" json:"local_logout,omitempty"`       // a logout here leaves the session at the provider alone
 	Signals         *Signals               `protobuf:"bytes,24,opt,name=signals,proto3" json:"signals,omitempty"`
 	RecheckAfter    int64                  `protobuf:"varint,25,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never
 	RecheckDisables bool                   `protobuf:"varint,26,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user
@@ -181,6 +184,20 @@ func (x *IdentityProvider) GetPrivateKey() []byte {
 func (x *IdentityProvider) GetPrivateKeyId() string {
 	if x != nil {
 		return x.PrivateKeyId
+	}
+	return ""
+}
+
+func (x *IdentityProvider) GetAssertsToIssuer() bool {
+	if x != nil {
+		return x.AssertsToIssuer
+	}
+	return false
+}
+
+func (x *IdentityProvider) GetAuthMethod() string {
+	if x != nil {
+		return x.AuthMethod
 	}
 	return ""
 }
@@ -314,6 +331,13 @@ func (x *IdentityProvider) GetClaimMapping() []*ClaimMapping {
 func (x *IdentityProvider) GetTrustAuthTime() bool {
 	if x != nil {
 		return x.TrustAuthTime
+	}
+	return false
+}
+
+func (x *IdentityProvider) GetLocalLogout() bool {
+	if x != nil {
+		return x.LocalLogout
 	}
 	return false
 }
@@ -519,7 +543,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xb5\f\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xa8\r\n" +
 	"\x10IdentityProvider\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
@@ -534,7 +558,12 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	" \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\fclientSecret\x12%\n" +
 	"\vprivate_key\x18\x1e \x01(\fB\x04е\x18\x01R\n" +
 	"privateKey\x12*\n" +
-	"\x0eprivate_key_id\x18\x1f \x01(\tB\x04е\x18\x01R\fprivateKeyId\x12-\n" +
+	"\x0eprivate_key_id\x18\x1f \x01(\tB\x04е\x18\x01R\fprivateKeyId\x12+\n" +
+	"\x11asserts_to_issuer\x18\x94\n" +
+	" \x01(\bR\x0fassertsToIssuer\x12 \n" +
+	"\vauth_method\x18\x95\n" +
+	" \x01(\tR\n" +
+	"authMethod\x12-\n" +
 	"\x03tls\x18  \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12%\n" +
 	"\vsigning_alg\x18# \x01(\tB\x04ȵ\x18\x04R\n" +
 	"signingAlg\x12\x14\n" +
@@ -557,7 +586,9 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\frole_mapping\x18\x15 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12(\n" +
 	"\rroles_by_name\x18\xf0\x01 \x01(\bH\x00R\vrolesByName\x88\x01\x01\x12C\n" +
 	"\rclaim_mapping\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12&\n" +
-	"\x0ftrust_auth_time\x18\x17 \x01(\bR\rtrustAuthTime\x123\n" +
+	"\x0ftrust_auth_time\x18\x17 \x01(\bR\rtrustAuthTime\x12\"\n" +
+	"\flocal_logout\x18\x96\n" +
+	" \x01(\bR\vlocalLogout\x123\n" +
 	"\asignals\x18\x18 \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12#\n" +
 	"\rrecheck_after\x18\x19 \x01(\x03R\frecheckAfter\x12)\n" +
 	"\x10recheck_disables\x18\x1a \x01(\bR\x0frecheckDisables\x12(\n" +

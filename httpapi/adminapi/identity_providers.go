@@ -47,6 +47,7 @@ type providerBody struct {
 	MakeDevelopers bool           `json:"make_developers,omitempty" store:"MakeDevelopers"`
 	MakePartners   bool           `json:"make_partners,omitempty" store:"MakePartners"`
 	TrustAuthTime  bool           `json:"trust_auth_time,omitempty" store:"TrustAuthTime"`
+	LocalLogout    bool           `json:"local_logout,omitempty" store:"LocalLogout"`
 	KeepAccounts   bool           `json:"keep_accounts,omitempty" store:"-"` // write-only
 
 	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty" store:"BoundClaims"`
@@ -54,6 +55,8 @@ type providerBody struct {
 	servertls.Settings `store:"-"`
 	PrivateKey         json.RawMessage `json:"private_key,omitempty" store:"-"`
 	PrivateKeyID       string          `json:"private_key_id,omitempty" store:"PrivateKeyId"`
+	AssertionAudience  string          `json:"assertion_audience,omitempty" store:"-"`
+	AuthMethod         string          `json:"token_endpoint_auth_method,omitempty" store:"AuthMethod"`
 
 	Signals         *signals.Settings `json:"signals,omitempty" store:"-"`
 	RecheckAfter    json.RawMessage   `json:"recheck_after,omitempty" store:"-"`
@@ -168,6 +171,9 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if err := a.Federation.SetPrivateKey(r.view, old, p, in.PrivateKey); err != nil {
 		return err
 	}
+	if err := r.setAssertionAudience(in.AssertionAudience, old, p); err != nil {
+		return err
+	}
 	if in.ClientSecret != "" && len(p.GetPrivateKey()) > 0 {
 		return invalidField("client_secret", "a provider has either a client_secret or a private_key; an empty private_key removes the stored one")
 	}
@@ -215,6 +221,7 @@ func providerBodyOf(p *state.IdentityProvider) providerBody {
 	b.Confidential = p.GetClientSecret() != ""
 	b.Settings = servertls.SettingsOf(p.GetTls())
 	b.PrivateKey = servertls.HideSecret(p.GetPrivateKey())
+	b.AssertionAudience = showAssertionAudience(p)
 	b.Signals = signals.SettingsOf(p.GetSignals())
 	b.MaxUnconfirmed = strconv.AppendInt(nil, p.GetMaxUnconfirmed(), 10)
 	if p.GetKind() == federation.KindOIDC {

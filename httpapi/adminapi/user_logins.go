@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 )
 
-// userLoginEndpoints returns the endpoints that list and delete a user's sessions, consents and credentials.
+// userLoginEndpoints returns the endpoints that list and delete a user's sessions, grants, consents and credentials.
 // Only the user can add a second factor.
 func (a *api) userLoginEndpoints() []endpoint {
 	const itemPath = usersPath + "/{id}"
@@ -21,6 +21,11 @@ func (a *api) userLoginEndpoints() []endpoint {
 			query: []string{"limit", "cursor"}, serve: a.listSessions,
 		},
 		{method: "DELETE", path: itemPath + "/sessions/{sid}", tenanted: true, serve: a.endSession},
+		{
+			method: "GET", path: itemPath + "/grants", tenanted: true, offersStale: true,
+			query: []string{"limit", "cursor"}, serve: a.listGrants,
+		},
+		{method: "DELETE", path: itemPath + "/grants/{grant}", tenanted: true, serve: a.endGrant},
 		{
 			method: "GET", path: itemPath + "/consents", tenanted: true, offersStale: true,
 			query: []string{"limit", "cursor"}, serve: a.listConsents,

@@ -176,7 +176,10 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 	if err != nil {
 		return login, err
 	}
-	if subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(login.Session))) != 1 {
+	hasToken := func() bool {
+		return subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(login.Session))) == 1
+	}
+	if !x.tryBrowserIDs(hasToken) {
 		return login, oauth.AccessDenied.With("this form belongs to another login; open the page again").
 			ShownAs("refusal.other_login_form").WithStatus(fasthttp.StatusForbidden)
 	}

@@ -197,12 +197,11 @@ func clientName(c *state.Client) string {
 // openFlow decrypts the authorization request in the "flow" parameter. It fails if another browser started
 // the flow.
 func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
-	cookie := x.readCookie(flowCookie)
-	if cookie == "" {
+	if x.readCookie(flowCookie) == "" {
 		return nil, &authorize.Failure{Err: oauth.InvalidRequest.With("this browser blocks cookies for this server, or the login was started in another browser; allow cookies and start again at the application").ShownAs("refusal.cookies")}
 	}
 
-	r, err := x.p.Engine.OpenFlow(x.view, x.tenant, x.form.Get("flow"), browserOf(cookie))
+	r, err := x.openOwnFlow(x.form.Get("flow"))
 	if err != nil {
 		return r, err
 	}
@@ -210,6 +209,15 @@ func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	x.noteClient(r)
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 	return r, nil
+}
+
+// openOwnFlow decrypts an authorization request that is bound to this browser.
+func (x *pageRequest) openOwnFlow(flow string) (r *state.AuthorizationRequest, err error) {
+	x.tryBrowserIDs(func() bool {
+		r, err = x.p.Engine.OpenFlow(x.view, x.tenant, flow, browserOf(x.readCookie(flowCookie)))
+		return err == nil
+	})
+	return r, err
 }
 
 // openLogin is openFlow for the login form. The password check ends with a linearizable read, so the request

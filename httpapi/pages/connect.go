@@ -143,12 +143,11 @@ func (p *pages) handleLogoutCallback(x *pageRequest) error {
 // finishProviderLogout completes the logout with this id after the browser returns from an external provider.
 // It redirects to the post-logout URL, or shows the logged-out page if there is none.
 func (x *pageRequest) finishProviderLogout(id string) error {
-	cookie := stateCookie(id)
-	returnURL, err := x.p.Federation.FinishProviderLogout(x.view, x.tenant, x.readCookie(cookie), id)
+	returnURL, err := x.p.Federation.FinishProviderLogout(x.view, x.tenant, x.readState(id), id)
 	if err != nil {
 		return err
 	}
-	x.setCookie(cookie, "")
+	x.forgetState(id)
 	if returnURL == "" {
 		return x.renderLoggedOut(&loggedOutPage{})
 	}

@@ -20,9 +20,10 @@ import (
 // Names of the cookies, without their prefix.
 const (
 	flowCookie          = "keyraft-flow" // binds a login in progress to this browser
+	tabCookiePrefix     = "keyraft-tab-" // a copy of a new flowCookie, which no other tab overwrites
 	sessionCookie       = httpapi.LoginCookie
 	knownCookie         = "keyraft-known" // users who have signed in with this browser before
-	stateCookiePrefix   = "keyraft-away-" // state of an external login; a digit follows
+	stateCookiePrefix   = "keyraft-away-" // state of an external login; see stateCookie
 	hintCookie          = "keyraft-hint"  // hint for logout at the external provider
 	maxCookie           = 4096            // bytes
 	maxHint             = 3072            // bytes; sent with every request, along with all other cookies
@@ -45,6 +46,18 @@ func (x *pageRequest) readCookie(name string) string {
 		return ""
 	}
 	return string(value)
+}
+
+// cookiesWithPrefix returns the names, as readCookie takes them, of this tenant's cookies that have prefix and then no hyphen.
+func (x *pageRequest) cookiesWithPrefix(prefix string) (names []string) {
+	for fullName := range x.Request.Header.Cookies() {
+		_, rest, _ := strings.Cut(string(fullName), prefix)
+		own, _, _ := strings.Cut(rest, "-")
+		if x.cookieName(prefix+own) == string(fullName) {
+			names = append(names, prefix+own)
+		}
+	}
+	return names
 }
 
 // setCookie sets an HttpOnly, SameSite=Lax cookie. An empty value deletes it.
@@ -99,9 +112,31 @@ func (x *pageRequest) browserID() string {
 		rand.Read(raw[:]) // never fails: crypto/rand ends the process instead
 		value = base64.RawURLEncoding.EncodeToString(raw[:])
 		x.setCookie(flowCookie, value)
+		x.setCookie(tabCookiePrefix+rand.Text()[:8], value)
 		x.Request.Header.SetCookie(x.cookieName(flowCookie), value) // for later calls in this request
 	}
 	return browserOf(value)
+}
+
+// tryBrowserIDs reports whether fits holds with one of this browser's IDs, which then stays its ID for this request. A browser has
+// several if it has opened several pages at once before it had any, as when it restores its tabs.
+func (x *pageRequest) tryBrowserIDs(fits func() bool) bool {
+	if fits() {
+		return true
+	}
+
+	latest := x.readCookie(flowCookie)
+	if latest == "" {
+		return false
+	}
+	for _, name := range x.cookiesWithPrefix(tabCookiePrefix) {
+		x.Request.Header.SetCookie(x.cookieName(flowCookie), cmp.Or(x.readCookie(name), latest))
+		if fits() {
+			return true
+		}
+	}
+	x.Request.Header.SetCookie(x.cookieName(flowCookie), latest)
+	return false
 }
 
 func browserOf(cookie string) string {

@@ -60,6 +60,7 @@ func (p *pages) federationRoutes(
 	return []httpapi.Route{
 		route("GET", providerLoginPath, state.Linearizable, p.handleProviderLogin),
 		route("GET", federation.CallbackPath+"{provider}", state.Linearizable, p.handleCallback),
+		route("POST", federation.CallbackPath+"{provider}", state.Linearizable, p.handleCallback),
 		route("GET", federation.PostLogoutPath, state.Linearizable, p.handleLogoutCallback),
 		route("GET", connectPath, state.Linearizable, p.handleConnect),
 		route("POST", connectPath, state.Linearizable, withUserForm(AccountPath, stepUpFormAge, p.handleDisconnect)),
@@ -114,45 +115,34 @@ func (x *pageRequest) beginProviderLogin(r *state.AuthorizationRequest, provider
 
 // redirectToProvider stores the state of an external login in a cookie and sends the browser to the provider.
 func (x *pageRequest) redirectToProvider(redirect *federation.Redirect) error {
-	if len(redirect.Sealed) > maxCookie {
-		return oauth.InvalidRequest.With("the request of the application is too long for a login at a provider; it must ask for less").ShownAs("refusal.provider_long_request")
+	if err := x.keepState(redirect); err != nil {
+		return err
 	}
-	x.setCookie(stateCookie(redirect.ID), redirect.Sealed)
 	return x.sendViaBrowser(redirect)
 }
 
-// stateCookie returns the name of the cookie that holds the state of a login at an external provider. id
-// identifies the login and selects one of three names. This allows a few concurrent logins and keeps the
-// Cookie header small.
-func stateCookie(id string) string {
-	id = cmp.Or(id, "_")
-	return stateCookiePrefix + string('0'+id[len(id)-1]%3)
-}
-
-// handleCallback handles GET /login/callback/{provider}, the redirect URI for external OpenID Connect
-// providers.
+// handleCallback handles /login/callback/{provider}, the redirect URI for external OpenID Connect
+// providers. POST is for the response mode form_post.
 func (p *pages) handleCallback(x *pageRequest) error {
 	id := x.form.Get("state")
-	cookie := stateCookie(id)
-	a, err := p.Federation.FinishOIDCLogin(x.ctx, x.view, x.tenant, x.readCookie(cookie), federation.Callback{
+	a, err := p.Federation.FinishOIDCLogin(x.ctx, x.view, x.tenant, x.readState(id), federation.Callback{
 		Provider: httpapi.PathParam(x.RequestCtx, "provider"), State: id,
 		Code: x.form.Get("code"), Issuer: x.form.Get("iss"), Error: x.form.Get("error"), Description: x.form.Get("error_description"),
 	})
-	return x.finishExternalLogin(cookie, a, err)
+	return x.finishExternalLogin(id, a, err)
 }
 
 // consumeSAML handles POST /saml/acs, which receives the response of an external SAML provider.
 func (p *pages) consumeSAML(x *pageRequest) error {
 	relay := x.form.Get("RelayState")
-	cookie := stateCookie(relay)
-	a, err := p.Federation.FinishSAMLLogin(x.ctx, x.view, x.tenant, x.readCookie(cookie), relay, x.form.Get("SAMLResponse"))
-	return x.finishExternalLogin(cookie, a, err)
+	a, err := p.Federation.FinishSAMLLogin(x.ctx, x.view, x.tenant, x.readState(relay), relay, x.form.Get("SAMLResponse"))
+	return x.finishExternalLogin(relay, a, err)
 }
 
 // finishExternalLogin continues a login, or the linking of an account, after the user returns from an
-// external identity provider. The arguments a and err are the result of the login there. cookie names the
-// cookie that held the login state, which is now deleted.
-func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalLogin, err error) error {
+// external identity provider. The arguments a and err are the result of the login there. id identifies the
+// login's state, which is now deleted.
+func (x *pageRequest) finishExternalLogin(id string, a *federation.ExternalLogin, err error) error {
 	denied, repeats := errors.Is(err, federation.ErrDenied), errors.Is(err, federation.ErrRepeat)
 	isDown := errors.Is(err, oauth.TemporarilyUnavailable) && a != nil && a.Link == ""
 	if err != nil && !denied && !repeats && !isDown {
@@ -160,7 +150,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	}
 
 	x.noteRefusal(err)
-	x.setCookie(cookie, "") // the state is single-use
+	x.forgetState(id)
 	switch {
 	case a.Link != "" && denied:
 		return x.redirectToPage(AccountPath)
@@ -168,8 +158,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 		return x.finishConnect(a)
 	}
 
-	browser := x.readCookie(flowCookie)
-	r, err := x.p.Engine.OpenFlow(x.view, x.tenant, a.Flow, browserOf(browser))
+	r, err := x.openOwnFlow(a.Flow)
 	if err != nil {
 		return err
 	}

@@ -150,7 +150,9 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 // during that very login.
 func (x *pageRequest) endUnfinishedLogins() {
 	if !x.isInFrame() {
-		x.setCookie(flowCookie, "")
+		for _, name := range append(x.cookiesWithPrefix(tabCookiePrefix), flowCookie) {
+			x.setCookie(name, "")
+		}
 	}
 }
 

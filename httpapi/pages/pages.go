@@ -266,9 +266,10 @@ func (x *pageRequest) relativePath() string {
 }
 
 // allowsCrossSitePost reports whether the request is for the authorization or logout endpoint, which clients
-// may post to (OpenID Connect Core §3.1.2.1, RP-Initiated Logout §2).
+// may post to (OpenID Connect Core §3.1.2.1, RP-Initiated Logout §2), or is a provider's response (Form Post Response Mode §2).
 func (x *pageRequest) allowsCrossSitePost() bool {
-	return x.relativePath() == AuthorizePath || x.relativePath() == LogoutPath || x.relativePath() == wso2LogoutPath
+	path := x.relativePath()
+	return path == AuthorizePath || path == LogoutPath || path == wso2LogoutPath || strings.HasPrefix(path, federation.CallbackPath)
 }
 
 // redirectTo sends a 303 redirect, which the browser follows with GET.

@@ -283,6 +283,5 @@ func (x *pageRequest) beginProviderLogout(s *state.Session, e logoutPlan) (*fede
 	if err != nil || redirect == nil {
 		return nil, err
 	}
-	x.setCookie(stateCookie(redirect.ID), redirect.Sealed)
-	return redirect, nil
+	return redirect, x.keepState(redirect)
 }

@@ -260,6 +260,10 @@ var ErrDenied = errors.New("the user did not sign in at the provider")
 // newExternalLogin builds an ExternalLogin from a provider's verified claims, and checks that they identify
 // the user.
 func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, claims map[string]json.RawMessage) (*ExternalLogin, error) {
+	if err := l.checkGroupsSent(p, claims); err != nil {
+		return nil, err
+	}
+
 	a := &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link, Subject: textOf(claims["sub"]), claims: claims}
 	a.externalID = a.Subject
 	a.verified = hasVerifiedEmail(p, claims)
@@ -284,25 +288,25 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 // authTolerance is the allowed rounding error, in seconds, in a provider's authentication time.
 const authTolerance = 2
 
-// toLocalTime converts a time from the clock of a provider, whose message says that it was issued at issuedAt.
-func toLocalTime(at, now, issuedAt int64) int64 {
-	return at + min(max(now-issuedAt, -providerClockSkew), providerClockSkew)
+// toLocalTime converts a time from the clock of a provider, which shows theirNow.
+func toLocalTime(at, now, theirNow int64) int64 {
+	return at + min(max(now-theirNow, -providerClockSkew), providerClockSkew)
 }
 
 // setAuthTime records when the user authenticated at the provider, and sets a.Fresh if that was during this
-// login. "at" is the reported time. issuedAt is the issue time of the provider's message, used to correct clock
-// skew. Times are Unix seconds. A time in the future is ignored.
-func (a *ExternalLogin) setAuthTime(k *loginState, now, at, issuedAt int64) {
+// login. "at" is the reported time, and theirNow is what the provider's clock shows. Times are Unix seconds. A time in
+// the future is ignored.
+func (a *ExternalLogin) setAuthTime(k *loginState, now, at, theirNow int64) {
 	left := k.Ends - providerTimeout
 	switch {
 	case at <= 0 && a.Provider.GetTrustAuthTime():
 		a.AuthTime = now
 		a.Fresh = true
 		return
-	case at <= 0 || at > issuedAt+authTolerance:
+	case at <= 0 || at > theirNow+authTolerance:
 		return
 	}
-	a.AuthTime = min(toLocalTime(at, now, issuedAt), now)
+	a.AuthTime = min(toLocalTime(at, now, theirNow), now)
 	if a.AuthTime >= left-authTolerance {
 		a.AuthTime = max(a.AuthTime, left)
 		a.Fresh = true

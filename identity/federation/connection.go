@@ -80,7 +80,7 @@ func (l *Broker) keySource(p *state.IdentityProvider, d *discovery) verify.Sourc
 	return verify.Source{Tenant: p.GetTenant(), URL: d.JWKS, Variant: servertls.Variant(p.GetTls()), Fetch: fetch}
 }
 
-// keyDestination says who may get assertions. Their audience is the endpoint that gets them, so that need not count.
+// keyDestination says who may get assertions. Their audience is the issuer or the endpoint that gets them, so that need not count.
 func keyDestination(p *state.IdentityProvider) destination.Set {
 	return append(servertls.Authorities(p.GetTls()), "issuer "+p.GetIssuer())
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // joinSession records that the session signed in to the SAML application entity with the given NameID, so any
@@ -159,10 +158,10 @@ func (l *Broker) logoutRedirect(
 
 // BeginProviderLogout returns a redirect that logs the user out at the session's external identity provider.
 // returnURL is the URL to open afterwards. hint is the provider's encrypted ID token, if any. The redirect is
-// nil if the session has no provider or the provider cannot be notified. Local logout then proceeds anyway.
+// nil if the session has no provider or the provider is not to be or cannot be notified. Local logout then proceeds anyway.
 func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *state.Session, returnURL, hint string) (*Redirect, error) {
 	p := v.IdentityProviderByID(s.GetTenant(), s.GetIdentityProvider())
-	if p == nil || p.GetDisabled() {
+	if p == nil || p.GetDisabled() || p.GetLocalLogout() {
 		return nil, nil //nolint:nilnil // as it says
 	}
 
@@ -204,13 +203,6 @@ func (l *Broker) endSAML(ctx context.Context, v *state.View, p *state.IdentityPr
 	return l.logoutRedirect(ctx, v, s.GetTenant(), e.IDP.SLO, r, id)
 }
 
-// hintLabel returns the encryption label that binds an external provider's ID token to that provider. The
-// browser stores the encrypted token. At logout it is sent as id_token_hint, so that the provider does not
-// ask for confirmation.
-func hintLabel(p *state.IdentityProvider) string {
-	return "id token/" + p.GetId() + "/" + p.GetIssuer()
-}
-
 // endOIDC returns a redirect to the provider's end_session_endpoint (OpenID Connect RP-Initiated Logout §2),
 // or nil if it has none. id is sent as the state parameter. hint is the encrypted ID token to send as
 // id_token_hint, or "".
@@ -234,14 +226,12 @@ func (l *Broker) endOIDC(
 	query.Set("client_id", p.GetClientId())
 	query.Set("post_logout_redirect_uri", oauth.EndpointURL(issuer, PostLogoutPath))
 	query.Set("state", id)
-	if hint != "" {
-		token, err := l.cfg.Open(v, hintLabel(p), hint)
-		if err != nil {
-			return nil, err
-		}
-		if t, err := verify.Parse(string(token)); token != nil && err == nil && t.Claims.Subject == s.GetProviderSubject() {
-			query.Set("id_token_hint", string(token))
-		}
+	token, err := l.openHint(v, p, hint, s.GetProviderSubject())
+	if err != nil {
+		return nil, err
+	}
+	if token != "" {
+		query.Set("id_token_hint", token)
 	}
 
 	u.RawQuery = query.Encode()

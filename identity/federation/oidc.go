@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -204,30 +203,35 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
-	claims, err := l.checkIDToken(ctx, p, d, k, issued.ID, l.nowSeconds(v))
+	now := l.nowSeconds(v)
+	claims, err := l.checkIDToken(ctx, p, d, k, issued.ID, now)
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
 
 	issued.hasRoles = findRoles(p, claims) != nil
-	if err := l.mergeUserinfo(ctx, p, d, issued.Access, claims); err != nil {
+	err = l.completeClaims(ctx, p, d, issued.Access, claims)
+	if errors.Is(err, errUserinfoFailed) {
+		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, l.unavailableError(p, err)
+	}
+	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
-	mergeAccessTokenRoles(p, issued.Access, claims)
 
 	out, err := l.newExternalLogin(p, k, claims)
 	if err != nil {
 		return nil, err
 	}
-	now, authTime, issuedAt := l.nowSeconds(v), secondsOf(claims["auth_time"]), secondsOf(claims["iat"])
-	out.setAuthTime(k, now, authTime, issuedAt)
+	authTime, issuedAt := secondsOf(claims["auth_time"]), secondsOf(claims["iat"])
+	// Entra ID dates iat five minutes back, so iat says only that the provider's clock has reached it.
+	out.setAuthTime(k, now, authTime, max(cmp.Or(issued.date, now), issuedAt))
 	out.Session = textOf(claims["sid"])
 	// Whoever holds the code chooses iat, so the login counts from the earliest time at which the code can have been made.
 	began := issuedAt - (now - (k.Ends - providerTimeout)) - 1 // the two clocks' seconds do not begin together
 	out.issued = issued
 	out.issuedAt = min(issuedAt, max(began, authTime))
 
-	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
+	if out.Hint, err = l.sealHint(v, p, issued.ID); err != nil {
 		return nil, err
 	}
 	return l.checkNotSignedOut(ctx, k, out, out.issuedAt)
@@ -245,7 +249,8 @@ type tokenResponse struct {
 
 	endpoint string
 	status   int
-	hasRoles bool // in its ID token; set at a login
+	date     int64 // its header Date, in Unix seconds; 0: it has none
+	hasRoles bool  // in its ID token; set at a login
 }
 
 // errNoAnswer means that a provider has failed, and has not refused anything.
@@ -269,41 +274,19 @@ func (l *Broker) redeemCode(
 		return got, fmt.Errorf("%w: it answers %d", errNoAnswer, got.status)
 	}
 	if got.status != http.StatusOK || got.ID == "" {
-		return got, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI",
-			got.status, got.Error)
+		return got, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, %s and redirect URI",
+			got.status, got.Error, credentialSettings(p))
 	}
 	return got, nil
 }
 
-// requestTokens posts a grant to the provider's token endpoint, with a client authentication method that the provider
-// supports. It returns the response whatever its status.
+// requestTokens posts a grant to the provider's token endpoint. It returns the response whatever its status.
 func (l *Broker) requestTokens(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, form url.Values,
 ) (*tokenResponse, error) {
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept": {"application/json"}}
-	switch sealed := p.GetClientSecret(); {
-	case len(p.GetPrivateKey()) > 0:
-		key, err := l.openPrivateKey(v, p)
-		if err != nil {
-			return nil, err
-		}
-		if err := key.SignAssertion(form, p.GetClientId(), d.Token, l.cfg.Now()); err != nil {
-			return nil, err
-		}
-	case sealed == "": // a public client, or one that its certificate proves (RFC 8705 §2)
-		form.Set("client_id", p.GetClientId())
-	default:
-		plain, err := l.openSecret(v, p, d.Token)
-		if err != nil {
-			return nil, err
-		}
-		if len(d.AuthMethods) > 0 && !slices.Contains(d.AuthMethods, "client_secret_basic") {
-			form.Set("client_id", p.GetClientId())
-			form.Set("client_secret", string(plain))
-			break
-		}
-		pair := url.QueryEscape(p.GetClientId()) + ":" + url.QueryEscape(string(plain)) // RFC 6749 §2.3.1
-		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(pair)))
+	if err := l.authenticateClient(v, p, d, header, form); err != nil {
+		return nil, err
 	}
 
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
@@ -315,6 +298,9 @@ func (l *Broker) requestTokens(
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	got := tokenResponse{endpoint: d.Token, status: resp.Status}
+	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
+		got.date = date.Unix()
+	}
 	_ = json.Unmarshal(resp.Body, &got) // the caller misses what it needs
 	return &got, nil
 }
@@ -378,47 +364,6 @@ func (l *Broker) checkIDToken(
 		return nil, errors.New("its ID token has no sub")
 	}
 	return t.fields, nil
-}
-
-// mergeUserinfo adds the provider's userinfo claims to claims; ID token claims take precedence. The sub must
-// match (OpenID Connect Core §5.3.2).
-func (l *Broker) mergeUserinfo(
-	ctx context.Context, p *state.IdentityProvider, d *discovery, access string, claims map[string]json.RawMessage,
-) error {
-	if d.Userinfo == "" || access == "" {
-		return nil
-	}
-
-	resp, err := l.call(ctx, p, outbound.Request{
-		Method: http.MethodGet, URL: d.Userinfo, Header: http.Header{"Authorization": {"Bearer " + access}, "Accept": {"application/json"}},
-		Limit: maxResponse, Repeatable: true,
-	})
-	if err != nil {
-		return fmt.Errorf("read its userinfo: %w", err)
-	}
-	info := map[string]json.RawMessage{}
-	if resp.Status != http.StatusOK || json.Unmarshal(resp.Body, &info) != nil {
-		return fmt.Errorf("its userinfo answers %d and no JSON", resp.Status)
-	}
-	if textOf(info["sub"]) != textOf(claims["sub"]) {
-		return errors.New("its userinfo describes another user")
-	}
-
-	delete(info, "auth_time") // trusted only from the ID token, like iat
-	delete(info, "iat")
-	// email_verified applies only to the email address in the same document.
-	if email, ok := claims["email"]; !ok {
-		delete(claims, "email_verified")
-	} else if textOf(email) != textOf(info["email"]) {
-		delete(info, "email_verified")
-	}
-
-	for name, value := range info {
-		if _, ok := claims[name]; !ok {
-			claims[name] = value
-		}
-	}
-	return nil
 }
 
 // mergeAccessTokenRoles adds the roles claim from the provider's access token if claims lack it, because Keycloak has its roles only

@@ -54,6 +54,8 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 			return validation.Errorf("client_id", "a SAML provider uses this server's metadata, not client_id, client_secret and scope")
 		case p.GetSigningAlg() != "":
 			return validation.Errorf("signing_alg", "only for OpenID Connect providers; a SAML signature names its own algorithm")
+		case p.GetAuthMethod() != "":
+			return validation.Errorf("token_endpoint_auth_method", "only for OpenID Connect providers")
 		case (at == "") == (len(p.GetMetadata()) == 0):
 			return validation.Errorf("metadata", "give the provider's metadata: the document, or its https address")
 		case at != "":
@@ -74,6 +76,8 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		return validation.Errorf("client_id", "register this server at the provider, and give the client_id that it got")
 	case p.GetScope() != "" && !slices.Contains(strings.Fields(p.GetScope()), "openid"):
 		return validation.Errorf("scope", "must include openid")
+	case !slices.Contains([]oauth.AuthMethod{"", oauth.AuthSecretBasic, oauth.AuthSecretPost}, oauth.AuthMethod(p.GetAuthMethod())):
+		return validation.Errorf("token_endpoint_auth_method", "client_secret_basic or client_secret_post; for private_key_jwt, set private_key")
 	}
 	if err := verify.CheckDefaultAlg(p.GetSigningAlg()); err != nil {
 		return validation.Errorf("signing_alg", "%v", err)

@@ -121,7 +121,7 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		return nil, l.rejectResponse(p, errors.New("its NameID is transient and changes at each login; set it to persistent, or name an attribute in subject_claim"))
 	}
 
-	out, err := l.newExternalLogin(p, k, a.Claims())
+	out, err := l.newExternalLogin(p, k, claimsOfAssertion(p, a))
 	if err != nil {
 		return nil, err
 	}

@@ -2984,6 +2984,9 @@ type GroupMembers struct {
 
 // IdentityProvider defines model for IdentityProvider.
 type IdentityProvider struct {
+	// AssertionAudience The `aud` of those assertions: `issuer` or `token_endpoint`. If omitted, the stored one is kept. A first key gets `issuer`, or `token_endpoint` below feature level 3
+	AssertionAudience string `json:"assertion_audience,omitzero"`
+
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
 	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
@@ -3024,6 +3027,9 @@ type IdentityProvider struct {
 
 	// LinkEmail Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address
 	LinkEmail *bool `json:"link_email,omitzero"`
+
+	// LocalLogout If true, a logout here does not sign the user out at the provider. Needs feature level 3
+	LocalLogout *bool `json:"local_logout,omitzero"`
 
 	// MakeDevelopers Gives the role `developer` to each account that a login creates
 	MakeDevelopers *bool `json:"make_developers,omitzero"`
@@ -3075,6 +3081,9 @@ type IdentityProvider struct {
 	// SubjectClaim The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID
 	SubjectClaim string `json:"subject_claim,omitzero"`
 
+	// TokenEndpointAuthMethod How the client secret is sent: `client_secret_basic` or `client_secret_post`. Defaults to the first, unless the discovery document rules that out. Needs feature level 3
+	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
+
 	// TrustAuthTime Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)
 	TrustAuthTime *bool `json:"trust_auth_time,omitzero"`
 
@@ -3091,6 +3100,9 @@ type IdentityProviderList struct {
 
 // IdentityProviderMembers defines model for IdentityProviderMembers.
 type IdentityProviderMembers struct {
+	// AssertionAudience The `aud` of those assertions: `issuer` or `token_endpoint`. If omitted, the stored one is kept. A first key gets `issuer`, or `token_endpoint` below feature level 3
+	AssertionAudience string `json:"assertion_audience,omitzero"`
+
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
 	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
@@ -3139,6 +3151,9 @@ type IdentityProviderMembers struct {
 
 	// LinkEmail Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address
 	LinkEmail *bool `json:"link_email,omitzero"`
+
+	// LocalLogout If true, a logout here does not sign the user out at the provider. Needs feature level 3
+	LocalLogout *bool `json:"local_logout,omitzero"`
 
 	// MakeDevelopers Gives the role `developer` to each account that a login creates
 	MakeDevelopers *bool `json:"make_developers,omitzero"`
@@ -3189,6 +3204,9 @@ type IdentityProviderMembers struct {
 
 	// SubjectClaim The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID
 	SubjectClaim string `json:"subject_claim,omitzero"`
+
+	// TokenEndpointAuthMethod How the client secret is sent: `client_secret_basic` or `client_secret_post`. Defaults to the first, unless the discovery document rules that out. Needs feature level 3
+	TokenEndpointAuthMethod string `json:"token_endpoint_auth_method,omitzero"`
 
 	// TrustAuthTime Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)
 	TrustAuthTime *bool `json:"trust_auth_time,omitzero"`
@@ -6415,6 +6433,25 @@ type User struct {
 	Warnings []string `json:"warnings,omitzero"`
 }
 
+// UserGrant Access that outlasts the user's sessions, because she has approved it for a device or with `offline_access`
+type UserGrant struct {
+	ClientID string `json:"client_id"`
+
+	// CreatedAt In seconds since 1970, like `expires_at`
+	CreatedAt int64 `json:"created_at"`
+
+	// ExpiresAt When it ends unless a refresh extends it
+	ExpiresAt int64    `json:"expires_at"`
+	ID        string   `json:"id"`
+	Scopes    []string `json:"scopes"`
+}
+
+// UserGrantList defines model for UserGrantList.
+type UserGrantList struct {
+	Items      []UserGrant `json:"items"`
+	NextCursor string      `json:"next_cursor,omitzero"`
+}
+
 // UserList defines model for UserList.
 type UserList struct {
 	Items      []User `json:"items"`
@@ -7822,6 +7859,15 @@ type ListUserConsentsParams struct {
 
 // ListUserCredentialsParams defines parameters for ListUserCredentials.
 type ListUserCredentialsParams struct {
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+}
+
+// ListUserGrantsParams defines parameters for ListUserGrants.
+type ListUserGrantsParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
 	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
 
@@ -9808,6 +9854,25 @@ func DeleteUserCredential(id string, credential string) Call[struct{}] {
 	segment0 := url.PathEscape(id)
 	segment1 := url.PathEscape(credential)
 	req := Request{Method: "DELETE", Path: "/admin/v1/users/" + segment0 + "/credentials/" + segment1}
+	return Call[struct{}]{req}
+}
+
+// ListUserGrants is GET /admin/v1/users/{id}/grants: List a user's devices and offline grants.
+func ListUserGrants(id string, params *ListUserGrantsParams) Call[UserGrantList] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "GET", Path: "/admin/v1/users/" + segment0 + "/grants"}
+	if params != nil {
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+	}
+	return Call[UserGrantList]{req}
+}
+
+// EndUserGrant is DELETE /admin/v1/users/{id}/grants/{grant}: End a device or an offline grant and revoke its tokens.
+func EndUserGrant(id string, grant string) Call[struct{}] {
+	segment0 := url.PathEscape(id)
+	segment1 := url.PathEscape(grant)
+	req := Request{Method: "DELETE", Path: "/admin/v1/users/" + segment0 + "/grants/" + segment1}
 	return Call[struct{}]{req}
 }
 

@@ -129,11 +129,12 @@ func (r *Events) ObserveCommand(
 		if result.Reject != command.AlreadyUsed {
 			return
 		}
+		granted, _ := ctx.Value(grantKey{}).(*state.Authorization)
 		e.Tenant = c.GetTenant()
 		e.Action = "reuse"
 		e.Kind = "refresh token"
-		e.Target = c.GetFamily()
-		e.Actor = cmp.Or(e.Actor, clientOf(v, c.GetTenant(), c.GetFamily()))
+		e.Target = c.GetFamily() + " of " + ownerOf(v, granted)
+		e.Actor = "client " + granted.GetClientId()
 	case *command.Redeem:
 		if result.Reject != command.AlreadyUsed || !c.GetRevokeOnReuse() {
 			return
@@ -187,14 +188,19 @@ func (r *Events) ObserveCommand(
 	r.Count(e)
 }
 
-// clientOf returns "client <id>", the audit log's name for the client that owns a refresh token family. It
-// returns "" if the family cannot be read.
-func clientOf(v *state.View, tenant, family string) string {
-	f, _ := v.RefreshFamily(tenant, family)
-	if f == nil {
-		return ""
+type grantKey struct{}
+
+// WithGrant returns a context for reporting the reuse of a refresh token. That deletes the grant, so its row could not name it otherwise.
+func WithGrant(ctx context.Context, a *state.Authorization) context.Context {
+	return context.WithValue(ctx, grantKey{}, a)
+}
+
+// ownerOf returns the audit log's name for the user of a grant, or for its subject if that has no account.
+func ownerOf(v *state.View, a *state.Authorization) string {
+	if a.GetUser() == "" {
+		return "subject " + a.GetSubject()
 	}
-	return "client " + f.GetAuthorization().GetClientId()
+	return "user " + accountOf(v, a.GetTenant(), a.GetUser())
 }
 
 // accountOf returns the username for the user ID of a failed login, or "(nobody)" if there is no such user.

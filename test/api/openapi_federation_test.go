@@ -77,6 +77,10 @@ func (h *openAPISuite) checkFederation() {
 	} {
 		h.check(apiCall{method: "GET", path: path, status: 400})
 	}
+	h.check(apiCall{method: "POST", path: "/login/callback/corp", body: "state=x&code=y", status: 400})
+	h.check(apiCall{
+		method: "POST", path: "/login/callback/corp", body: "state=x", header: []string{"Sec-Fetch-Site", "cross-site"}, status: 303,
+	})
 	h.check(apiCall{method: "POST", path: "/login/ended/corp", body: "logout_token=x", status: 400})
 	for _, path := range []string{"key-managers/x/logout", "key-managers/x/events", "identity-providers/x/events"} {
 		h.check(apiCall{method: "POST", path: "/signals/" + path, body: "logout_token=x", status: 400})

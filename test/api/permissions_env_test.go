@@ -318,6 +318,22 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 	return "keyraft-flow" + suffix + "=" + strings.Repeat("f", 43) + "; keyraft-session" + suffix + "=" + cookie
 }
 
+// createOfflineGrant gives the client "shop" an offline grant of a user, and returns its ID.
+func (w *permissionEnv) createOfflineGrant(tenant, user string) string {
+	w.t.Helper()
+	view, id := w.node.LocalView(), tokens.NewGrantID()
+	w.propose(&command.Redeem{
+		Authorization: &state.Authorization{Tenant: tenant, ClientId: "shop", User: user, Subject: user, Grant: id},
+		Family: &state.RefreshFamily{
+			Id: id, Hash: make([]byte, 32), Offline: true, Head: view.Head(), ExpiresAt: time.Now().Unix() + 3600,
+		},
+		Decided: &command.Decided{
+			Tenant: view.Tenant(tenant).GetGeneration(), Client: view.Client(tenant, "shop").GetGeneration(), Head: view.Head(),
+		},
+	})
+	return id
+}
+
 func (w *permissionEnv) propose(c command.Command) {
 	w.t.Helper()
 	result, err := w.node.Propose(w.t.Context(), c)
@@ -368,6 +384,8 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		w.createSession(at.id, owner)
 		sessions := w.mustSend("GET", at.path+collection, "")["items"].([]any)
 		return pathObject{id: sessions[0].(map[string]any)["id"].(string)}
+	case "/admin/v1/users/{id}/grants":
+		return pathObject{id: w.createOfflineGrant(at.id, owner)}
 	case "/admin/v1/users/{id}/consents":
 		w.propose(&command.PutConsent{Consent: &state.Consent{Tenant: at.id, User: owner, ClientId: "shop", Scopes: []string{"read"}}})
 		return pathObject{id: "shop"}

@@ -133,8 +133,8 @@ func (k *Key) Fits(c *x509.Certificate) bool {
 }
 
 // SignAssertion authenticates the client in the form of one request. A server accepts each assertion once. The
-// audience is the endpoint that gets the form, so that no server can use the assertion at another.
-func (k *Key) SignAssertion(form url.Values, client, endpoint string, now time.Time) error {
+// audience is the server's issuer, or else the endpoint that gets the form.
+func (k *Key) SignAssertion(form url.Values, client, audience string, now time.Time) error {
 	options := new(jose.SignerOptions).WithType("JWT")
 	if k.ID != "" {
 		options.WithHeader("kid", k.ID)
@@ -150,7 +150,7 @@ func (k *Key) SignAssertion(form url.Values, client, endpoint string, now time.T
 	}
 
 	claims, err := json.Marshal(map[string]any{
-		"iss": client, "sub": client, "aud": endpoint, "jti": rand.Text(),
+		"iss": client, "sub": client, "aud": audience, "jti": rand.Text(),
 		"iat": now.Unix(), "nbf": now.Add(-time.Minute).Unix(), "exp": now.Add(assertionLifetime).Unix(),
 	})
 	if err != nil {

@@ -75,6 +75,9 @@ func Launch(t *testing.T, flags map[string]string, change func(*server.Config)) 
 	cfg.RecheckPatience = testwait.Patience
 	cfg.Hooks.ConfigureNode = func(c *cluster.Config) {
 		c.UnsafeNoSync = true
+		if flags["open-feature-level"] == "false" { // even in dev mode
+			c.Level = command.ClosedLevel
+		}
 		if flags["data-dir"] == "" {
 			c.Storage.FS = vfs.NewMem()
 		}

@@ -316,6 +316,10 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			answer: `{"items":[{"id":"s1","auth_time":1700000000,"amr":["pwd","otp"],"address":"192.0.2.7"}]}`, shows: []string{"s1", "2023-11-14", "pwd", "192.0.2.7"},
 		},
 		{
+			name: "user grants end", args: "user grants end u1 g1", method: "DELETE",
+			target: "/admin/v1/users/u1/grants/g1", status: 204, shows: []string{"g1 has ended"},
+		},
+		{
 			name: "user sessions end", args: "user sessions end u1 s/1", method: "DELETE",
 			target: "/admin/v1/users/u1/sessions/s%2F1", status: 204, shows: []string{"s/1 has ended"},
 		},

@@ -23,6 +23,8 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			{"issuer", "issuer", "issuer of the provider's ID tokens, or its SAML entity id", false},
 			{"client-id", "client_id", "client id of this server at the provider", false},
 			{"scopes", "scope", `scopes to request; defaults to "openid profile email"`, true},
+			{"auth-method", "token_endpoint_auth_method", "how the secret is sent: client_secret_basic or client_secret_post", false},
+			{"assertion-audience", "assertion_audience", "aud of the assertions that the private key signs: issuer or token_endpoint", false},
 			{"signing-alg", "signing_alg", "algorithm of the provider's RSA keys that name none; defaults to RS256", false},
 			{"only-client", "clients", "clients whose login page offers the provider; defaults to all", true},
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
@@ -47,6 +49,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			f.Bool("make-partners", false, "make each account that a login creates a partner, like one that has signed up (make_partners)")
 			f.Bool("trust-auth-time", false, "treat a login as fresh if the provider sends no authentication time (trust_auth_time)")
 			f.Bool("keep-accounts", false, "keep existing accounts when the issuer or subject claim changes (keep_accounts)")
+			f.Bool("local-logout", false, "leave users signed in at the provider when they sign out here (local_logout)")
 			f.Bool("enabled", true, "set to false to disable logins through the provider (enabled)")
 			f.String("client-secret-file", "", "file with this server's client secret at the provider (client_secret)")
 			f.String("metadata", "", "SAML metadata: its https address, or a file (metadata)")
@@ -79,7 +82,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			return setTypedFields(cmd, members, map[string]string{
 				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email",
 				"trust-auth-time": "trust_auth_time", "make-developers": "make_developers", "keep-accounts": "keep_accounts", "enabled": "enabled",
-				"make-partners": "make_partners", "roles-by-name": "roles_by_name",
+				"make-partners": "make_partners", "roles-by-name": "roles_by_name", "local-logout": "local_logout",
 				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping", "recheck-disables": "recheck_disables",
 			})
 		},

@@ -6,7 +6,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-// userPart describes the list and remove commands for a user's sessions, consents or second factors.
+// userPart describes the list and remove commands for a user's sessions, grants, consents or second factors.
 type userPart struct {
 	use, short, what, none  string
 	list                    func(userID string) admin.Operation
@@ -16,11 +16,12 @@ type userPart struct {
 	arg, about              string
 }
 
-// userParts returns the definitions of the "keyraft user" subcommands sessions, consents and factors.
+// userParts returns the definitions of the "keyraft user" subcommands sessions, grants, consents and factors.
 func userParts() []userPart {
 	return []userPart{
 		{
-			use: "sessions", short: "List and end the sessions of a user", what: "sessions", none: "no active sessions",
+			use: "sessions", short: "List and end the sessions of a user", what: "sessions",
+			none:   "no active sessions; for devices and offline grants, see 'keyraft user grants list'",
 			list:   func(id string) admin.Operation { return admin.ListUserSessions(id, nil) },
 			remove: admin.EndUserSession,
 			columns: []column{
@@ -28,6 +29,17 @@ func userParts() []userPart {
 				{"BROWSER", "user_agent", nil},
 			},
 			removeVerb: "end", removedText: "has ended", arg: "SESSION", about: "End a session and revoke the tokens that depend on it",
+		},
+		{
+			use: "grants", short: "List and end the devices and offline grants of a user", what: "devices and offline grants",
+			none:   "no devices or offline grants",
+			list:   func(id string) admin.Operation { return admin.ListUserGrants(id, nil) },
+			remove: admin.EndUserGrant,
+			columns: []column{
+				{"ID", "id", nil}, {"CLIENT", "client_id", nil}, {"SCOPES", "scopes", nil}, {"SINCE", "created_at", formatUnixTime},
+				{"EXPIRES", "expires_at", formatUnixTime},
+			},
+			removeVerb: "end", removedText: "has ended", arg: "GRANT", about: "End a device or an offline grant and revoke its tokens",
 		},
 		{
 			use: "consents", short: "List and revoke the consents of a user", what: "consents", none: "the user has given no consents",
@@ -49,7 +61,7 @@ func userParts() []userPart {
 	}
 }
 
-// newUserParts builds "keyraft user sessions", "consents" and "factors".
+// newUserParts builds "keyraft user sessions", "grants", "consents" and "factors".
 func newUserParts(c console, dial dialer) []*cobra.Command {
 	var out []*cobra.Command
 	for _, p := range userParts() {

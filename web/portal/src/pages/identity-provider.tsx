@@ -110,6 +110,9 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     ...tlsValues(now),
     private_key: '',
     private_key_id: now.private_key_id ?? '',
+    assertion_audience: now.assertion_audience ?? '',
+    token_endpoint_auth_method: now.token_endpoint_auth_method ?? '',
+    local_logout: now.local_logout ?? false,
     signing_alg: now.signing_alg ?? '',
     provision: now.provision ?? false,
     make_developers: now.make_developers ?? false,
@@ -118,6 +121,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     trust_auth_time: now.trust_auth_time ?? false,
     keep_accounts: false,
     subject_claim: now.subject_claim ?? '',
+    username_claim: now.username_claim ?? '',
     scope: now.scope ?? '',
     roles_claim: now.roles_claim ?? '',
     role_mapping: now.role_mapping ?? [],
@@ -127,6 +131,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   }))
   const v = form.values
   const saml = v.kind === 'saml'
+  const hasKey = Boolean(v.private_key || now.private_key)
   const issuer = useOwnServer()?.issuer
   const path = { id: idOf(v.name) }
   const bodyOf = (v: typeof form.values) => ({
@@ -138,6 +143,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     make_partners: v.make_partners,
     link_email: v.link_email,
     trust_auth_time: v.trust_auth_time,
+    local_logout: v.local_logout,
     role_mapping: v.role_mapping,
     roles_by_name: v.roles_by_name,
     bound_claims: boundOf(v.bound_claims, now.bound_claims) as typeof now.bound_claims,
@@ -145,7 +151,10 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     ...(v.keep_accounts && { keep_accounts: true }),
     ...(v.roles_claim && { roles_claim: v.roles_claim }),
     ...(v.subject_claim && { subject_claim: v.subject_claim }),
+    ...(v.username_claim && { username_claim: v.username_claim }),
     ...(!saml && v.scope && { scope: v.scope }),
+    ...(!saml && v.token_endpoint_auth_method && { token_endpoint_auth_method: v.token_endpoint_auth_method }),
+    ...(!saml && Boolean(v.private_key || now.private_key) && v.assertion_audience && { assertion_audience: v.assertion_audience }),
     ...(v.issuer && { issuer: v.issuer }),
     ...tlsOf(v),
     ...(saml
@@ -188,6 +197,11 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
             )}
             {!saml && <TextInput label={t('clients.scope')} placeholder="openid profile email" {...form.text('scope')} />}
             <TextInput label={t('providers.subject_claim')} placeholder={saml ? 'NameID' : 'sub'} {...form.text('subject_claim')} />
+            <TextInput
+              label={t('providers.username_claim')}
+              placeholder={saml ? 'uid' : 'preferred_username'}
+              {...form.text('username_claim')}
+            />
           </SimpleGrid>
           {!saml && v.name && issuer && <Copyable label={t('providers.redirect_uri')} value={`${issuer}/login/callback/${v.name}`} />}
           {!saml && (
@@ -198,8 +212,24 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
               {...form.text('private_key')}
             />
           )}
-          {Boolean(v.private_key || now.private_key) && (
-            <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />
+          {hasKey && <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />}
+          {hasKey && (
+            <NativeSelect
+              label={t('providers.assertion_audience')}
+              data={[
+                ...(now.assertion_audience ? [] : [{ value: '', label: t('providers.default') }]),
+                { value: 'issuer', label: t('issuers.issuer') },
+                { value: 'token_endpoint', label: t('providers.token_endpoint') },
+              ]}
+              {...form.text('assertion_audience')}
+            />
+          )}
+          {!saml && (!hasKey || v.client_secret) && (
+            <NativeSelect
+              label={t('providers.auth_method')}
+              data={[{ value: '', label: t('providers.default') }, 'client_secret_basic', 'client_secret_post']}
+              {...form.text('token_endpoint_auth_method')}
+            />
           )}
           {!saml && <SigningAlgSelect {...form.text('signing_alg')} />}
           {saml && (
@@ -213,6 +243,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
               {...form.text('metadata')}
             />
           )}
+          <Checkbox label={t('providers.local_logout')} {...form.flag('local_logout')} />
           {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
         </Stack>
       </Section>

@@ -50,7 +50,40 @@ const Credentials = ({ of: id, title, rows }: { of: string; title: string; rows:
   )
 }
 
-/** SignIns lists a user's sessions, second factors, linked accounts and consents. */
+/** Grants lists the access that outlasts a user's sessions. */
+const Grants = ({ of: id }: { of: string }) => {
+  const t = useText()
+  const grants = useGet(['users', id, 'grants'], '/admin/v1/users/{id}/grants', { path: { id }, query: { limit: 1000 } })
+  if (!grants.error && !grants.data?.items.length) return null
+  return (
+    <Section title={t('users.grants')} intro={t('users.grants_help')}>
+      <Failure error={grants.error} />
+      <Rows
+        rows={(grants.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)}
+        rowKey={(g) => g.id}
+        columns={[
+          { head: t('common.created'), cell: (g) => moment(t, g.created_at) },
+          { head: t('explain.client'), cell: (g) => <Ref of="clients" value={g.client_id} /> },
+          { head: t('clients.scope'), cell: (g) => g.scopes.join(' ') },
+          {
+            cell: (g) => (
+              <Danger
+                subtle
+                label={t('app.sign_out')}
+                title={t('app.sign_out')}
+                text={`${g.client_id}, ${moment(t, g.created_at)}`}
+                act={() => call('delete', '/admin/v1/users/{id}/grants/{grant}', { path: { id, grant: g.id } })}
+                changes={['users']}
+              />
+            ),
+          },
+        ]}
+      />
+    </Section>
+  )
+}
+
+/** SignIns lists a user's sessions, devices, second factors, linked accounts and consents. */
 export const SignIns = ({ id, username }: { id: string; username: string }) => {
   const t = useText()
   const path = { id }
@@ -99,6 +132,7 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
           />
         )}
       </Section>
+      <Grants of={id} />
       <Credentials of={id} title={t('users.credentials')} rows={credentials.filter((c) => c.kind !== 'external')} />
       <Credentials of={id} title={t('users.linked')} rows={credentials.filter((c) => c.kind === 'external')} />
       {Boolean(consents.data?.items.length) && (
