@@ -98,14 +98,14 @@ func onceQuery(key string) url.Values { return url.Values{"once": {identity.Impo
 
 // createOnce creates the row's record. It returns errDeleted if an earlier import has done so, and the record is gone.
 func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, error) {
-	creation := NewCreation(r.Kind, r.Body)
+	creation := NewCreation(r.Kind, r.fieldsToCreate())
 	creation.Path = cmp.Or(r.path, creation.Path)
 	creation.Query = onceQuery(r.onceKey())
 	if r.Kind == KindSubscription { // it is no new subscriber
 		creation.Query.Set("ignore_deprecation", "true")
 	}
 
-	answer, err := m.Send(ctx, creation)
+	answer, err := m.sendCreation(ctx, r, creation)
 	if !wasCreatedBefore(err) {
 		return answer, err
 	}
@@ -126,7 +126,7 @@ func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, err
 		if r.Kind == KindProvider {
 			creation.Query.Set("ignore_bin", "true")
 		}
-		return m.Send(ctx, creation)
+		return m.sendCreation(ctx, r, creation)
 	}
 	return nil, errDeleted
 }

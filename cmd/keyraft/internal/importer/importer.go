@@ -43,6 +43,10 @@ type Row struct {
 	Roles []string       `json:"-"` // users only
 	ID    string         `json:"-"` // of a stored application
 
+	// Initial holds more members for the record's creation. An existing record may differ in them, and still count as the same.
+	Initial map[string]any `json:"-"`
+	newer   []string       // those of Initial that a cluster may not be able to store yet
+
 	// These are for a record that has no name of its own in a collection.
 	path        string                                        // where it is created
 	origin      string                                        // by which the server remembers its creation

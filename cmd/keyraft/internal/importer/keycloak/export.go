@@ -44,7 +44,7 @@ type Realm struct {
 	Clients                 []realmClient
 	Users                   []realmUser
 	IdentityProviders       []realmProvider
-	IdentityProviderMappers []struct{ IdentityProviderAlias string }
+	IdentityProviderMappers []providerMapper
 	AuthenticationFlows     []realmFlow
 	RequiredActions         []struct{ Enabled, DefaultAction bool }
 	Components              map[string][]struct{ Name, ProviderID string }

@@ -71,5 +71,11 @@ var (
 		"validateSignature", "pkceEnabled", "pkceMethod", "singleSignOnServiceUrl", "singleLogoutServiceUrl", "signingCertificate",
 		// Defaults.
 		"storeToken=false", "addReadTokenRoleOnCreate=false", "authenticateByDefault=false", "hideOnLogin=false", "hideOnLoginPage=false",
+		"filteredByClaim=false", "acceptsPromptNoneForwardFromClient=false", "isAccessTokenJWT=false", "caseSensitiveOriginalUsername=false",
+		"disableNonce=false", "disableTypeClaimCheck=false", "requiresShortStateParameter=false", "backchannelSupported=false",
+		"allowedClockSkew=0", "forceAuthn=false", "uiLocales=false", "prompt=unspecified", "useMetadataDescriptorUrl",
+		// This server does so always, or whenever it is needed.
+		"loginHint", "passMaxAge", "disableUserInfo", "sendClientIdOnLogout", "sendIdTokenOnLogout=true", "postBindingResponse=true",
+		"wantAuthnRequestsSigned", "wantAssertionsSigned",
 	}
 )

@@ -11,7 +11,6 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -512,88 +511,4 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 		rows = append(rows, r)
 	}
 	return rows
-}
-
-func (k *converter) convertProviders() (rows []*importer.Row) {
-	for _, p := range k.realm.IdentityProviders {
-		r := k.convertProvider(p)
-		k.providers[p.Alias] = r
-		rows = append(rows, r)
-	}
-	return rows
-}
-
-func (k *converter) convertProvider(p realmProvider) *importer.Row {
-	const byHand = "add it with 'keyraft identity-provider create'; its users then link their accounts again"
-	r := &importer.Row{Name: p.Alias}
-	// provision is off by default. It is not listed, so that a later run still brings links after somebody has turned it on.
-	r.Body = map[string]any{
-		"name": p.Alias, "display_name": p.DisplayName, "enabled": p.Enabled && k.realm.Enabled, "trust_email": p.TrustEmail, "subject_claim": "",
-	}
-
-	switch p.ProviderID {
-	case "oidc", "keycloak-oidc", "google":
-		issuer := p.Config.Text("issuer")
-		if p.ProviderID == "google" {
-			issuer = "https://accounts.google.com"
-		}
-		scope := importer.SortedSet(append(strings.Fields(cmp.Or(p.Config.Text("defaultScope"), "profile email")), "openid"))
-		r.SetTexts(map[string]string{
-			"kind": "oidc", "issuer": issuer, "client_id": p.Config.Text("clientId"), "client_secret": p.Config.Text("clientSecret"),
-			"scope": strings.Join(scope, " "),
-		})
-		switch {
-		case issuer == "":
-			r.Refuse("it has no issuer", "enter the issuer in Keycloak and export again")
-		case importer.IsMasked(p.Config.Text("clientSecret")):
-			r.Refuse("the export contains a mask or a placeholder in place of its secret", "make an export that has the secrets")
-		case strings.HasSuffix(p.Config.Text("clientAuthMethod"), "_jwt"):
-			r.Refuse("Keycloak authenticates there with a JWT", byHand)
-		}
-		r.NoteGap("the provider knows only Keycloak's redirect URI", "register ISSUER/login/callback/NAME there")
-	case "saml":
-		r.SetTexts(map[string]string{"kind": "saml", "issuer": p.Config.Text("idpEntityId"), "metadata": p.Config.Text("metadataDescriptorUrl")})
-		usesNameID := cmp.Or(p.Config.Text("principalType"), "SUBJECT") == "SUBJECT"
-		if p.Config.Text("idpEntityId") == "" || p.Config.Text("metadataDescriptorUrl") == "" || !usesNameID {
-			r.Refuse("a SAML provider needs its entity ID, a metadata URL and the principal type Subject NameID", byHand)
-		}
-		r.NoteGap("the provider knows only Keycloak's metadata", "register ISSUER/saml/metadata there, with the same NameID for each user")
-	default:
-		r.Refuse(fmt.Sprintf("the type %.32s is not OpenID Connect or SAML", p.ProviderID), "use the provider's OpenID Connect endpoint, if it has one")
-	}
-	checkProviderNames(r)
-
-	filtersUsers := p.Config.Text("hostedDomain") != "" || p.Config.Text("filteredByClaim") == "true"
-	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || filtersUsers {
-		r.Body["enabled"] = false
-		r.NoteGap("its limits on who may sign in, so it is disabled", "enable it if everybody at the provider may sign in")
-	}
-	r.NoteGap("its first login flow, so only users with linked accounts can sign in",
-		"let new users in with 'keyraft identity-provider update NAME --provision'; "+
-			"users who were refused, have lost their link or are deleted here then come in as new ones")
-	isOwnMapper := func(m struct{ IdentityProviderAlias string }) bool { return m.IdentityProviderAlias == p.Alias }
-	if slices.ContainsFunc(k.realm.IdentityProviderMappers, isOwnMapper) {
-		r.NoteGap("its mappers; imported users keep the roles that they have now", "set roles_claim, role_mapping and claim_mapping for new users")
-	}
-
-	r.AccountFor(p.Rest, "the member", harmlessInProvider)
-	r.AccountFor(p.Config, "the setting", harmlessInProvider)
-	return r
-}
-
-// providerName matches the names that the server accepts for an identity provider.
-var providerName = lazyregexp.New(`^[\w.-]{1,64}$`)
-
-// checkProviderNames refuses a provider whose name or address the server would refuse, with advice in Keycloak's terms.
-func checkProviderNames(r *importer.Row) {
-	if !providerName.MatchString(r.Name) {
-		r.Refuse("its alias is not 1 to 64 letters, digits, dots, hyphens and underscores", "change the alias everywhere in the export, also in the users' links")
-	}
-	field := "issuer"
-	if r.Body["kind"] == "saml" {
-		field = "metadata"
-	}
-	if address, _ := r.Body[field].(string); !importer.IsSafeCallback(address) {
-		r.Refuse("its "+field+" is not an https URL", importer.FixSource)
-	}
 }
