@@ -66,6 +66,7 @@ func TestFormat1LosesNothingInARollingUpgrade(t *testing.T) {
 	t.Log("only the dead member holds the level")
 	upgrade(n3, "spare")
 	u.runCommand(u.newBin, n3, "operator", "remove", "spare", "--yes")
+	expectWebSocketsToBeNamed(u.contents)
 	for i, n := range u.voters {
 		await(t, n.name+" to be ready", func(ctx context.Context) error { return n.Call(ctx, "GET", "/readyz", nil, nil) })
 		n.site(t).awaitLevel(command.Level)

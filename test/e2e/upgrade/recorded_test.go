@@ -79,7 +79,7 @@ func unpack(t *testing.T, folder string) *recording {
 	r.shown = readJSON[shown](t, filepath.Join(r.dir, shownFile))
 	if r.Format.Level == 1 {
 		r.expectBudgetToRefuse()
-		r.expectWebSocketsToBeNamed()
+		expectWebSocketsToBeNamed(r.Contents)
 	}
 	return r
 }
@@ -97,8 +97,8 @@ func (r *recording) expectBudgetToRefuse() {
 }
 
 // expectWebSocketsToBeNamed notes a text that has grown. A public operation of format 1 takes WebSockets, and its approver is told so.
-func (r *recording) expectWebSocketsToBeNamed() {
-	for _, c := range r.Contents {
+func expectWebSocketsToBeNamed(ofFormat1 []contents) {
+	for _, c := range ofFormat1 {
 		change := c.Records[apisPath+"/tea-"+c.Name+"/confirmation"]["changes"].([]any)[0].(object)
 		change["after"] = fmt.Sprint(change["after"], " (also WebSockets)")
 	}
