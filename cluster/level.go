@@ -56,17 +56,11 @@ func checkServedLevel(v *state.View) error {
 		}
 	}
 	if len(older) == 0 {
-		return oldLevelError(fmt.Sprintf("the cluster is about to rise from feature level %d", level))
+		return member.OldLevelError(fmt.Sprintf("the cluster is about to rise from feature level %d", level))
 	}
-	return oldLevelError(fmt.Sprintf("this release does not serve at feature level %d, where the cluster is held by %s: "+
+	return member.OldLevelError(fmt.Sprintf("this release does not serve at feature level %d, where the cluster is held by %s: "+
 		"start each with a newer release, or remove one that is gone with 'keyraft operator remove ID'", level, strings.Join(older, ", ")))
 }
-
-// oldLevelError counts as ErrStale, so that callers ask another node.
-type oldLevelError string
-
-func (e oldLevelError) Error() string { return string(e) }
-func (e oldLevelError) Unwrap() error { return ErrStale }
 
 // whileServed returns a job that does nothing while checkServedLevel fails.
 func (n *Node) whileServed(j Job) Job {

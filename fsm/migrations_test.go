@@ -233,7 +233,7 @@ func TestAWriteThatMeansTheSameKeepsTheFormOfLevel1(t *testing.T) {
 		next.Partners = true
 		next.OpenTo = v.OpenToOf(old)
 		change(next)
-		v.SpellLike(old, next)
+		v.SpellLike(old, next, false)
 		return next
 	}
 

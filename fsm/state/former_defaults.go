@@ -35,11 +35,14 @@ func (a *API) openToAmong(managers []*KeyManager) *OpenTo {
 
 // SpellLike leaves out of next what old leaves out, if that means the same. Otherwise a write that changes nothing would make a draft,
 // or discard one. old may be nil.
-func (v *View) SpellLike(old, next *API) {
-	if !old.isOpenUnnamed() || !next.IsOpen() || !next.GetPartners() {
-		return
-	}
-	if slices.Equal(next.GetOpenTo().sortedIDs(), next.openToAmong(v.KeyManagers(next.GetTenant())).sortedIDs()) {
+func (v *View) SpellLike(old, next *API, byDeveloper bool) {
+	switch {
+	case !old.isOpenUnnamed() || !next.GetPartners():
+	case !next.IsOpen():
+		if byDeveloper && !next.GetPublicDocs() { // her closing must not wait for a permission that she has not asked for
+			next.Partners = old.GetPartners()
+		}
+	case slices.Equal(next.GetOpenTo().sortedIDs(), next.openToAmong(v.KeyManagers(next.GetTenant())).sortedIDs()):
 		next.OpenTo = nil
 		next.Partners = old.GetPartners()
 	}

@@ -163,6 +163,9 @@ func AwaitView(ctx context.Context, view state.ViewFunc, f state.Freshness) (*st
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	v, err := view(ctx, f)
+	if held, ok := errors.AsType[member.OldLevelError](err); ok {
+		return nil, oauth.TemporarilyUnavailable.Withf("%s", held)
+	}
 	if err != nil && ResponseError(err) == nil { // the cause goes only to this node's log and metrics
 		refusal := oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date: no leader is reachable; try again shortly or use another node").WithRetryAfter(1)
 		return nil, fmt.Errorf("%w: %v", refusal, err)

@@ -15,9 +15,9 @@ type openSettings struct {
 	AnyAudience bool     `json:"any_audience,omitempty"` // not stored, since it follows from OpenTo and the audience
 
 	openTo *state.OpenTo // OpenTo, resolved during validation
-	// The record that these replace, which may be nil, and the view that it is from.
-	old  *state.API
-	view *state.View
+	// The record that these replace, as it is in force and as its caller sees it. Both may be nil.
+	stored, old *state.API
+	view        *state.View
 }
 
 // showOpenTo fills in openSettings.
@@ -36,10 +36,11 @@ func listOpenTo(v *state.View, s *state.API) (names []string) {
 	return names
 }
 
-// checkOpenTo validates openSettings, after the key managers. old is the caller's version of the stored API, or nil.
-func (r *request) checkOpenTo(old *state.API, in *apiBody) error {
+// checkOpenTo validates openSettings, after the key managers. old is the caller's version of stored. Both may be nil.
+func (r *request) checkOpenTo(stored, old *state.API, in *apiBody) error {
 	before := listOpenTo(r.view, old)
 	in.openTo = nil
+	in.stored = stored
 	in.old = old
 	in.view = r.view
 	if in.Subscription != state.Open { // closing an API takes no second change
@@ -59,8 +60,10 @@ func (r *request) checkOpenTo(old *state.API, in *apiBody) error {
 	}
 
 	in.openTo = &state.OpenTo{KeyManagers: named}
-	if kept := r.view.OpenToOf(old); kept != nil && slices.Equal(in.OpenTo, before) { // a deleted key manager counts again if it comes back
-		in.openTo = kept
+	for _, same := range []*state.API{old, stored} { // a deleted key manager counts again if it comes back
+		if kept := r.view.OpenToOf(same); kept != nil && slices.Equal(in.OpenTo, listOpenTo(r.view, same)) {
+			in.openTo = kept
+		}
 	}
 	return nil
 }

@@ -327,7 +327,8 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 			NoWebsocket: x.Public && !isTrue(x.WebSocket, false), WithoutSlash: x.WithoutSlash, BeyondBudget: x.BeyondBudget,
 		})
 	}
-	b.view.SpellLike(b.old, s)
+	b.view.SpellLike(b.old, s, b.byDeveloper)
+	b.view.SpellLike(b.stored, s, b.byDeveloper)
 	return s
 }
 
@@ -392,7 +393,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkKeyManagers(old, in); err != nil {
 		return err
 	}
-	if err := r.checkOpenTo(old, in); err != nil {
+	if err := r.checkOpenTo(stored, old, in); err != nil {
 		return err
 	}
 	if err := in.checkOperations(); err != nil {

@@ -167,3 +167,29 @@ func TestAnAPIOfLevel1ShowsAndKeepsItsDefaults(t *testing.T) {
 	assert.Equal(t, true, closed.JSON["partners"], "it counts as chosen, as it does once level 3 has written it out")
 	assert.NotContains(t, s.Expect(200, "PATCH", "/admin/v1/apis/books", object{"partners": false}).JSON, "partners")
 }
+
+func TestADeveloperGetsNoDraftThatSheHasNotWritten(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	store := func(named *state.OpenTo) {
+		api := s.storedAPI("orders")
+		api.Subscription = state.Open
+		api.OpenTo = named
+		require.NoError(t, command.Propose(s.node.Propose).Commit(t.Context(), &command.PutAPI{Api: api, Expect: api.GetGeneration()}))
+	}
+
+	store(&state.OpenTo{KeyManagers: []*state.KeyManagerRef{{Name: "deleted", Id: 1 << 40}}})
+	later := &state.KeyManager{Tenant: "default", Name: "later", Type: "oidc", Issuer: "https://later.example", Disabled: true}
+	require.NoError(t, command.Propose(s.node.Propose).Commit(t.Context(), &command.PutKeyManager{KeyManager: later}))
+	ann.Expect(200, "PATCH", draftedAPI, object{"open_to": []string{"later"}, "any_audience": true})
+	require.NotNil(t, s.storedAPI("orders").GetDraft())
+	ann.Expect(200, "PATCH", draftedAPI, object{"open_to": []string{}})
+	assert.Nil(t, s.storedAPI("orders").GetDraft(), "she has undone her change, and cannot name the deleted key manager")
+
+	store(nil)
+	ann.Expect(200, "PATCH", draftedAPI, object{"title": "Orders"})
+	assert.Nil(t, s.storedAPI("orders").GetDraft(), "the API is from level 1")
+	ann.Expect(200, "PATCH", draftedAPI, object{"subscription": "approval"})
+	assert.Nil(t, s.storedAPI("orders").GetDraft(), "closing counts at once")
+	assert.False(t, s.storedAPI("orders").IsOpenToPartners())
+}

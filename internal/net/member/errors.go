@@ -35,3 +35,10 @@ func Refuse(kind RefusalKind, code, format string, args ...any) error {
 
 // Error returns the reason for the rejection.
 func (e *RefusedError) Error() string { return e.Reason }
+
+// OldLevelError says who holds the cluster at a feature level that this node does not serve. It counts as ErrStale, so that callers
+// ask another node.
+type OldLevelError string
+
+func (e OldLevelError) Error() string { return string(e) }
+func (e OldLevelError) Unwrap() error { return ErrStale }

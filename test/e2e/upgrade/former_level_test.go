@@ -27,7 +27,9 @@ func (s *site) checkHeldBack(c contents, holders string) {
 
 	token := s.asClient(c.Clients[""][0]).Send("POST", "/oauth2/token", "grant_type=client_credentials")
 	assert.Equal(s.t, 503, token.Status, token.Body)
-	assert.Equal(s.t, 503, s.Send("GET", "/admin/v1/clients", nil).Status)
+	list := s.Send("GET", "/admin/v1/clients", nil)
+	assert.Equal(s.t, 503, list.Status)
+	assert.Contains(s.t, list.Body, reason)
 	assert.Equal(s.t, 503, s.Send("POST", "/admin/v1/roles", object{"name": "too-early"}).Status)
 	assert.Equal(s.t, 503, s.As("Bearer "+c.Gateway).Send("GET", "/gateway/v1/revocations/snapshot", nil).Status)
 	assert.Equal(s.t, 401, s.As("Bearer wrong").Send("DELETE", "/admin/v1/cluster/members/"+absentNode, nil).Status)
