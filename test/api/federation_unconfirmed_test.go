@@ -43,6 +43,9 @@ func TestANewProviderConfirmsItsLoginsAndAnEarlierOneStaysAsItWas(t *testing.T) 
 	p.storeProvider("corp", func(p *state.IdentityProvider) { p.RecheckAfter, p.MaxUnconfirmed = 0, 0 })
 	p.patch(corpProvider, 200, `{"display_name":"Corp"}`)
 	expect(0, 0)
+
+	p.patch(corpProvider, 200, `{"recheck_after":null,"max_unconfirmed":null}`) // as the portal clears them
+	expect(15*60, 24*3600)
 }
 
 func TestAUserWhomHerProviderRefusesStopsRefreshing(t *testing.T) {
