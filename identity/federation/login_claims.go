@@ -109,7 +109,10 @@ func (l *Logins) readAnswer(
 		a.claims = maps.Clone(t.fields)
 	}
 
-	isMissing := func(m *state.ClaimMapping) bool { return oauth.FindClaim(a.claims, m.GetRemote()) == nil }
+	said := &ExternalLogin{Provider: p, claims: a.claims}
+	isMissing := func(m *state.ClaimMapping) bool { // the proof of an address may be in userinfo alone
+		return oauth.FindClaim(a.claims, m.GetRemote()) == nil || !said.mayIdentify(m.GetRemote())
+	}
 	if slices.ContainsFunc(p.GetClaimMapping(), isMissing) || p.GetRolesClaim() != "" && findRoles(p, a.claims) == nil {
 		a.userinfoErr = l.mergeUserinfo(ctx, p, d, got.Access, a.claims)
 		mergeAccessTokenRoles(p, got.Access, a.claims)

@@ -175,3 +175,18 @@ func TestALoginFromFeatureLevel2GetsItsClaimsAtItsNextRecheck(t *testing.T) {
 	require.Equal(t, 200, first.refresh())
 	assert.Equal(t, "a", first.claims("access_token")["org"])
 }
+
+func TestARecheckKeepsAMappedAddressWhoseProofIsInUserinfo(t *testing.T) {
+	t.Parallel()
+	s := newVendorSite(t, testpeer.Okta, nodeOptions{})
+	s.mapClaims()
+	s.patch("identity-providers/corp", object{"claim_mapping": []object{{"remote": "email", "local": "org"}}})
+	s.changeAda(func(u *testpeer.VendorUser) {
+		u.Claims = object{"email": "ada@corp.example"}
+		u.Userinfo = object{"email": "ada@corp.example", "email_verified": true}
+	})
+	g := s.signIn(offline)
+	s.clock.pass(recheckAfter)
+	require.Equal(t, 200, g.refresh())
+	assert.Equal(t, "ada@corp.example", g.claims("access_token")["org"])
+}
