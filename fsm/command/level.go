@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -60,7 +61,7 @@ func FitsLevel(c Command, level uint64) bool {
 	}
 	highest, isKnown := highestLevels.Load(c.Kind())
 	if !isKnown {
-		highest = max(KindLevel(c.Kind()), levelTable(levels[:]).ofSchema(c.ProtoReflect().Descriptor(), map[protoreflect.FullName]bool{}))
+		highest = max(KindLevel(c.Kind()), levelTable(levels[:]).ofSchema(c.ProtoReflect().Descriptor(), nil))
 		highestLevels.Store(c.Kind(), highest)
 	}
 	return highest.(uint64) <= level && c.Kind() != KindAudited || LevelOf(c) <= level
@@ -123,15 +124,15 @@ func (t levelTable) ofMessage(m protoreflect.Message) uint64 {
 	return level
 }
 
-// ofSchema is ofMessage for a message that has all fields. seen holds the types that are already counted.
-func (t levelTable) ofSchema(m protoreflect.MessageDescriptor, seen map[protoreflect.FullName]bool) uint64 {
+// ofSchema is ofMessage for a message that has all fields. outer holds the types that contain it, which it may contain in turn.
+func (t levelTable) ofSchema(m protoreflect.MessageDescriptor, outer []protoreflect.FullName) uint64 {
 	level := uint64(1)
-	seen[m.FullName()] = true
+	outer = append(outer, m.FullName())
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
 		level = max(level, t.ofField(f.Number()))
-		if f.Message() != nil && !seen[f.Message().FullName()] {
-			level = max(level, t.ofSchema(f.Message(), seen))
+		if f.Message() != nil && !slices.Contains(outer, f.Message().FullName()) {
+			level = max(level, t.ofSchema(f.Message(), outer))
 		}
 	}
 	return level

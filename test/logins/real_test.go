@@ -69,8 +69,8 @@ func startKeycloak(t *testing.T, c *clock, f *front) *keycloak {
 	testsuite.Program(t, "mvn", "maven")
 	files, err := filepath.Abs("testdata")
 	require.NoError(t, err)
-	agent := testsuite.InstallOnce(t, `javac -d . "$FILES/Clock.java" && echo 'Premain-Class: Clock' > manifest
-		jar --create --file clock.jar --manifest manifest Clock.class # `+testjava.HashSources(t, "testdata/Clock.java"), "FILES="+files)
+	agent := testsuite.InstallOnce(t, `javac -d . "$FILES/Clock.java" && echo 'Premain-Class: logins.Clock' > manifest
+		jar --create --file clock.jar --manifest manifest logins # `+testjava.HashSources(t, "testdata/Clock.java"), "FILES="+files)
 
 	cache, err := os.UserCacheDir()
 	require.NoError(t, err)

@@ -1,16 +1,22 @@
+package logins;
+
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.lang.instrument.Instrumentation;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 
 /** An agent that puts Keycloak's clock forward, by the offset that Keycloak has for its own tests: POST /clock?SECONDS. */
-public class Clock {
+public final class Clock {
+    private Clock() {
+    }
+
     public static void premain(String port, Instrumentation jvm) throws IOException {
-        var server = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(port)), 0);
+        var server = HttpServer.create(new InetSocketAddress(InetAddress.getLoopbackAddress(), Integer.parseInt(port)), 0);
         server.createContext("/clock", request -> {
             int status = 404;
             for (Class<?> loaded : jvm.getAllLoadedClasses()) {
-                if (!loaded.getName().equals("org.keycloak.common.util.Time")) {
+                if (!"org.keycloak.common.util.Time".equals(loaded.getName())) {
                     continue;
                 }
                 try {
