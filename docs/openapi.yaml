@@ -409,6 +409,7 @@ paths:
   /admin/v1/users/{id}: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}'}
   /admin/v1/users/{id}/undelete: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1undelete'}
   /admin/v1/users/{id}/password: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1password'}
+  /admin/v1/users/{id}/links: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1links'}
   /admin/v1/mail: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1mail'}
   /admin/v1/users/{id}/mail: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1mail'}
   /admin/v1/users/{id}/reset-link: {$ref: 'openapi/users.yaml#/paths/~1admin~1v1~1users~1{id}~1reset-link'}

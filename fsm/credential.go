@@ -36,11 +36,14 @@ func validCredential(m *state.Credential) bool {
 }
 
 // putCredential adds a credential to a user. A passkey ID may belong to only one user per tenant (WebAuthn L2
-// §7.1 step 22). A linked account that replaces itself only gets new details.
+// §7.1 step 22).
 func (s step) putCredential(c *command.PutCredential) command.Result {
 	next := c.GetCredential()
 	if !validCredential(next) || !fitsKey(c.GetReplaces()) {
 		return reject(command.Invalid)
+	}
+	if c.GetMoves() {
+		return s.moveLink(c)
 	}
 
 	user := s.User(next.GetTenant(), next.GetUser())
@@ -96,6 +99,7 @@ func (s step) putCredential(c *command.PutCredential) command.Result {
 		s.dropLoneRecoveryCodes(user)
 	}
 	s.addCredential(next)
+	s.updateLinkedRoles(user, "")
 	return command.Result{Generation: s.index}
 }
 
@@ -149,6 +153,7 @@ func (s step) deleteCredential(c *command.DeleteCredential) command.Result {
 		return command.Result{Reject: command.Stale}
 	}
 	s.DeleteCredential(old)
+	s.updateLinkedRoles(user, "")
 	r := command.Result{Generation: s.index}
 	if old.IsFactor() {
 		s.dropLoneRecoveryCodes(user)

@@ -45,6 +45,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 		next.FormerSources = old.GetFormerSources()
+		next.EndsAtIssuers = next.GetEndsAtIssuers() || old.GetEndsAtIssuers()
 		same := old.GetIssuer() == next.GetIssuer() && old.GetKind() == next.GetKind() && old.GetSubjectClaim() == next.GetSubjectClaim()
 		if same || c.GetKeepAccounts() {
 			next.Id = old.GetId()

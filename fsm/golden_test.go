@@ -473,6 +473,11 @@ func goldenCases() []goldenCase {
 			name: "move_provider_with_accounts", after: "bootstrap term_start put_identity_provider",
 			make: &command.PutIdentityProvider{Provider: elsewhere, Expect: 3, KeepAccounts: true},
 		},
+		{name: "put_user_with_linked_roles", after: "bootstrap put_identity_provider", make: putLinkedAda("hash")},
+		{
+			name: "move_link", after: "bootstrap put_identity_provider put_user_with_linked_roles",
+			make: &command.PutCredential{Credential: linkOfAda("next"), Replaces: linkOfAda("p-corp").GetId(), UserGeneration: 3, Moves: true},
+		},
 		{
 			name: "delete_identity_provider", after: "bootstrap put_identity_provider",
 			make: &command.DeleteIdentityProvider{Tenant: "default", Name: "corp", Expect: 2},

@@ -46,6 +46,7 @@ func (s step) releaseRole(tenant, role string) {
 	}
 	s.changeUsers(tenant, state.UsersByRole, role, func(u *state.User) {
 		dropName(role, &u.Roles, &u.StoreRoles, &u.MappedRoles)
+		u.ForgetLostRoles()
 		u.MappedBy = slices.DeleteFunc(u.MappedBy, func(rule *state.MappingRule) bool { return rule.GetRole() == role })
 	})
 	s.changeClients(tenant, state.ClientsByRole, role, func(c *state.Client) { dropName(role, &c.Roles) })

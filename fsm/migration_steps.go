@@ -32,9 +32,9 @@ func writeOutAPI(s step, old *state.API) {
 }
 
 func writeOutProvider(s step, p *state.IdentityProvider) {
-	if p.WriteOutRolesByName() {
-		s.PutIdentityProvider(p)
-	}
+	p.WriteOutRolesByName()
+	p.EndsAtIssuers = true
+	s.PutIdentityProvider(p)
 }
 
 func writeOutIssuer(s step, i *state.TrustedIssuer) {
@@ -44,7 +44,12 @@ func writeOutIssuer(s step, i *state.TrustedIssuer) {
 }
 
 func writeOutBinEntry(s step, e *state.BinEntry) {
-	if s.WriteOutAPI(e.GetApi()) || e.GetIdentityProvider().WriteOutRolesByName() {
+	p := e.GetIdentityProvider()
+	if p != nil {
+		p.WriteOutRolesByName()
+		p.EndsAtIssuers = true
+	}
+	if s.WriteOutAPI(e.GetApi()) || p != nil {
 		s.RewriteInBin(e)
 	}
 }

@@ -242,6 +242,8 @@ func dropLostRights(u, newest *state.User) {
 	u.StoreGroups = common(newest.GetStoreGroups(), u.Groups)
 	u.MappedRoles = common(newest.GetMappedRoles(), u.Roles)
 	u.MappedBy = slices.DeleteFunc(newest.GetMappedBy(), func(m *state.MappingRule) bool { return !slices.Contains(u.Roles, m.GetRole()) })
+	u.LinkedRoles = cloneOf(newest).GetLinkedRoles()
+	u.ForgetLostRoles()
 }
 
 // reconnectUser lets the events of her providers find a deleted user again, and keeps her earlier logins ended.

@@ -45,8 +45,8 @@ func targetsOf(p *state.Principal, e *state.ExternalRevocation) []string {
 	return []string{e.Target}
 }
 
-// endAccountsElsewhere ends a user's tokens so far at the key managers at which she signs in. It reads her exchanged accounts, so call
-// it before they are removed.
+// endAccountsElsewhere ends a user's tokens so far at the key managers and trusted issuers at which she signs in. It reads her
+// links, so call it before they are removed.
 func (s step) endAccountsElsewhere(u *state.User) {
 	credentials := s.CredentialsOf(u.GetTenant(), u.GetId())
 	var source *state.ScimSource
@@ -56,6 +56,7 @@ func (s step) endAccountsElsewhere(u *state.User) {
 	for _, account := range s.AccountsElsewhere(u, credentials, source) {
 		s.endElsewhere(account, 0, 0)
 	}
+	s.endAtIssuers(u, s.KeysAtProviders(u, credentials, source))
 }
 
 // externalExpiry returns when the events of e may be deleted. Nothing bounds the life of a token without iat, so what

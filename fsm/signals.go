@@ -141,6 +141,7 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) command.Resu
 		l.CheckedAt = s.now
 		l.ClaimedUntil = 0
 		l.RefreshUntil = c.GetRefreshUntil()
+		s.updateLinkedRoles(s.User(l.GetTenant(), l.GetUser()), l.GetProvider())
 	default:
 		l.ClaimedUntil = s.now
 	}

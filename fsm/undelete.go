@@ -212,6 +212,11 @@ func (u undeletion) undeleteUser(user *state.User) command.Reject {
 	stored := cloneOf(next)
 	stored.CreatedAt = user.GetCreatedAt()
 	u.joinSourceProvider(user, stored) // again, now that she has her linked accounts
+	for _, given := range cloneOf(user).GetLinkedRoles() {
+		given.KeepRoles(func(role string) bool { return len(u.withoutDeleted(state.RefRole, []string{role})) > 0 })
+		stored.SetLinkedRoles(given.GetProvider(), given)
+	}
+	u.settleLinkedRoles(stored)
 	u.PutUser(next, stored)
 	return command.Accepted
 }

@@ -54,6 +54,7 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	r := command.Result{Generation: s.index}
 	settleAuthors(next)
 	changesSource := s.joinSourceProvider(old, next)
+	s.settleLinkedRoles(next, c.GetCredentials()...)
 	switch wasActive := s.IsActive(old); {
 	case wasActive && !s.IsActive(next) && c.GetPauseAgents():
 		s.pauseAgentsOf(next.GetTenant(), next.GetId())

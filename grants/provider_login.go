@@ -5,6 +5,9 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -21,6 +24,17 @@ func takeLoginClaims(in *Input, d *Decision) (err error) {
 		d.user, err = identity.UserOfToken(in.View, d.user, d.DerivedFrom)
 	}
 	return err
+}
+
+// withoutLapse returns the user as the refresh of a login at a provider sees her. That provider's roles have not lapsed, since it is
+// about to be asked, and the refresh would otherwise be refused before it could confirm them.
+func withoutLapse(user *state.User, provider string) *state.User {
+	if !user.RolesLinkedAt(provider).GetHasOtherWayIn() {
+		return user
+	}
+	user = proto.CloneOf(user)
+	user.RolesLinkedAt(provider).HasOtherWayIn = false
+	return user
 }
 
 // checkPresentedRefreshToken notices the reuse of a refresh token, and asks its user's provider if that is due.

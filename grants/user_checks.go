@@ -58,6 +58,10 @@ func (p *Pipeline) checkAuthorization(
 		}
 	}
 
+	if d.Rotated != nil {
+		user = withoutLapse(user, a.GetProvider())
+	}
+
 	seen.User = user.GetGeneration()
 	d.user = user
 	refusals.NotesOf(ctx).User = user.GetUsername()

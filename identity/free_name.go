@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -62,7 +61,7 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 		if n > 0 || p.renamed == nil {
 			continue
 		}
-		free := ofDeletedStore(v, owner)
+		free := v.IsStranded(owner)
 		if owner.GetStore() == p.Store {
 			if free, err = p.renamed(ctx, owner); err != nil {
 				return "", err
@@ -73,19 +72,6 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 		}
 	}
 	return "", fmt.Errorf("all names like %q are taken: %w", p.Username, command.Conflict)
-}
-
-// ofDeletedStore reports whether the user came from an LDAP user store, Kerberos realm or identity provider
-// that has been deleted. Such a user can never sign in again.
-func ofDeletedStore(v *state.View, user *state.User) bool {
-	store := user.GetStore()
-	if store == "" {
-		return false
-	}
-	directory := v.UserStoreByID(user.GetTenant(), store) != nil
-	provider := v.IdentityProviderByID(user.GetTenant(), store) != nil
-	realm := slices.ContainsFunc(v.KerberosRealms(user.GetTenant()), func(r *state.KerberosRealm) bool { return r.GetId() == store })
-	return !directory && !provider && !realm
 }
 
 // numberedName returns the n-th user name to try when looking for a free one. For n = 0, that is name itself.

@@ -86,6 +86,11 @@ func (f *Factors) ImportUser(
 	record.Tenant = tenant
 	record.Id = id
 
+	for _, link := range links {
+		if v.FollowsPeople() { // or else her first login after that does it
+			noteImportedRoles(record, link)
+		}
+	}
 	credentials := slices.Clone(links)
 	if secret != nil {
 		sealed, err := f.cfg.Seal(v, totpLabel(record), secret)

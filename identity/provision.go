@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -46,6 +47,10 @@ type ExternalUser struct {
 	// in Unix seconds.
 	ProvedAt int64
 
+	// Account is the ID of her account, if that is not the one that follows from Store and ID. A new one is created with Link.
+	Account string            `json:"-"`
+	Link    *state.Credential `json:"-"`
+
 	namedGroups []string // see state.User.NamedGroups
 
 	// renamed reports whether owner was renamed or deleted in the store. It is nil if the store cannot be
@@ -63,6 +68,9 @@ const (
 // The login fails, because a shortened list could lack a role that allows or denies access.
 var ErrTooManyGroups = oauth.InvalidGrant.With("the user has more groups or roles than this server can store; ask the administrator to map fewer of them").ShownAs("refusal.groups")
 
+var errAccountMoved = oauth.InvalidGrant.With("the account was deleted, or belongs to another identity now; sign in again, or ask the administrator").
+	ShownAs("refusal.user_changed")
+
 // maxProvisions is the maximum number of attempts to write a user record during concurrent logins.
 const maxProvisions = 5
 
@@ -70,7 +78,7 @@ const maxProvisions = 5
 // nodes compute the same record ID. Local additions such as roles are preserved. If the user name is taken, a
 // number is appended. It returns ErrTooManyGroups if the user's roles and groups do not fit into a record.
 func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUser) (*state.User, error) {
-	id := externalUserID(p)
+	id := cmp.Or(p.Account, externalUserID(p))
 	for range maxProvisions {
 		old, err := v.User(p.Tenant, id)
 		if err != nil {
@@ -78,6 +86,10 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		}
 		if err := p.checkNotEnded(v, old); err != nil {
 			return nil, err
+		}
+		isMoved := old != nil && (old.GetStore() != p.Store || old.GetStoreUser() != p.ID)
+		if isMoved || old == nil && p.Account != "" && p.Link == nil { // or deleted, since the caller has found it
+			return nil, errAccountMoved
 		}
 
 		name, err := u.freeName(ctx, v, p, old, id)
@@ -97,7 +109,11 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 			return old, nil
 		}
 
-		row, err := u.put(ctx, next, old.GetGeneration(), false)
+		var first []*state.Credential
+		if old == nil && p.Link != nil {
+			first = append(first, p.Link)
+		}
+		row, err := u.put(ctx, next, old.GetGeneration(), false, first...)
 		switch {
 		case err == nil:
 			return row, nil
@@ -113,10 +129,11 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	return nil, fmt.Errorf("store a user of a directory: %w", command.ErrUnavailable)
 }
 
-// WouldChange reports whether ProvisionUser would change the record of this user for p. In doubt, it says yes.
+// WouldChange reports whether a login of p would change the record of this user. In doubt, it says yes.
 func (u *Users) WouldChange(ctx context.Context, v *state.View, p *ExternalUser, user *state.User) bool {
 	if user.GetStore() != p.Store {
-		return false
+		next, err := p.toLinkedRecord(v, user)
+		return err != nil || !proto.Equal(user, next)
 	}
 	name, err := u.freeName(ctx, v, p, user, user.GetId())
 	if err != nil {
@@ -146,29 +163,38 @@ func FormerAccount(v *state.View, p *ExternalUser) (*state.User, error) {
 	return &state.User{Tenant: p.Tenant, SessionsAfter: min(d.DeletedAt()*1000, v.Clock()), SessionsHead: d.GetHead()}, err
 }
 
-// LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by these rules. claim may be nil.
-// It returns command.Stale after a concurrent change.
-func (u *Users) LimitStoreRoles(ctx context.Context, v *state.View, user *state.User, claim json.RawMessage, rules RoleRules) error {
-	mapped, byName := MapExternalRoles(claim, rules)
-	next, kept := proto.CloneOf(user), slices.Concat(mapped, byName)
-	kept = slices.DeleteFunc(kept, func(role string) bool { return !v.HoldsRole(user, role) }) // only a login gives roles
-	isLost := func(role string) bool {
-		return slices.Contains(user.GetStoreRoles(), role) && !slices.Contains(kept, role)
+// LimitStoreRoles takes from a user the roles of the provider p that a roles claim no longer gives. claim may be nil. It returns
+// command.Stale after a concurrent change.
+func (u *Users) LimitStoreRoles(
+	ctx context.Context, v *state.View, user *state.User, claim json.RawMessage, p *state.IdentityProvider,
+) error {
+	next := proto.CloneOf(user)
+	if user.GetStore() == p.GetId() {
+		limitStoreRoles(v, next, claim, p)
+	} else {
+		limitLinkedRoles(next, claim, p)
 	}
-	for _, list := range []*[]string{&next.Roles, &next.StoreRoles, &next.MappedRoles} {
-		*list = slices.DeleteFunc(*list, isLost)
-	}
-	next.MappedRoles = slices.DeleteFunc(next.MappedRoles, func(role string) bool { return !slices.Contains(mapped, role) })
-
-	if next.MappedBy = rulesFor(MatchingRules(claim, rules.GetRoleMapping()), next.GetMappedRoles()); proto.Equal(user, next) {
+	if proto.Equal(user, next) {
 		return nil
 	}
 	_, err := u.put(ctx, next, user.GetGeneration(), false)
 	return err
 }
 
-// FindProvisioned returns the local record of the user with the given ID in an external store, or nil if they
-// have never signed in.
+func limitStoreRoles(v *state.View, user *state.User, claim json.RawMessage, rules RoleRules) {
+	mapped, byName := MapExternalRoles(claim, rules)
+	kept := slices.Concat(mapped, byName)
+	kept = slices.DeleteFunc(kept, func(role string) bool { return !v.HoldsRole(user, role) }) // only a login gives roles
+	lost := slices.DeleteFunc(slices.Clone(user.GetStoreRoles()), func(role string) bool { return slices.Contains(kept, role) })
+	for _, list := range []*[]string{&user.Roles, &user.StoreRoles, &user.MappedRoles} {
+		*list = slices.DeleteFunc(*list, func(role string) bool { return slices.Contains(lost, role) })
+	}
+	user.MappedRoles = slices.DeleteFunc(user.MappedRoles, func(role string) bool { return !slices.Contains(mapped, role) })
+	user.MappedBy = rulesFor(MatchingRules(claim, rules.GetRoleMapping()), user.GetMappedRoles())
+}
+
+// FindProvisioned returns the account that was created for the user with the given ID in an external store, or nil. It may have
+// moved to another key since.
 func (u *Users) FindProvisioned(v *state.View, tenant, store, id string) (*state.User, error) {
 	return v.User(tenant, externalUserID(&ExternalUser{Tenant: tenant, Store: store, ID: id}))
 }
@@ -210,7 +236,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	next.EmailVerified = p.EmailVerified && next.Email != ""
 
 	var roles, groups []string
-	next.Roles, roles = splitBySource(old.GetRoles(), old.GetStoreRoles(), normalizeNames(p.Roles))
+	next.Roles, roles = splitBySource(old.GetRoles(), append(old.RolesOfLinks(), old.GetStoreRoles()...), normalizeNames(p.Roles))
 	if old == nil && p.IsDeveloper {
 		next.Roles, roles = splitBySource([]string{oauth.RoleDeveloper}, nil, normalizeNames(p.Roles))
 	}
@@ -238,6 +264,8 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.StoreUser = p.ID
 	row.ProvedAt = max(old.GetProvedAt(), p.ProvedAt)
 	row.Roles = slices.Concat(next.Roles, roles)
+	row.LinkedRoles = proto.CloneOf(old).GetLinkedRoles()
+	row.AddRolesOfLinks()
 	row.Groups = slices.Concat(next.Groups, groups)
 	row.StoreRoles = roles
 	row.RoleSource = p.RoleSource

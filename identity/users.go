@@ -184,7 +184,8 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 		limit int
 		given []string // names from an external store, which have their own limit
 	}{
-		{"roles", p.Roles, maxItems, old.GetStoreRoles()}, {"groups", p.Groups, state.MaxGroups, old.GetStoreGroups()},
+		{"roles", p.Roles, maxItems, append(old.RolesOfLinks(), old.GetStoreRoles()...)},
+		{"groups", p.Groups, state.MaxGroups, old.GetStoreGroups()},
 		{"entitlements", p.Entitlements, maxItems, nil},
 	} {
 		if count := len(m.list) - len(m.given); count > m.limit {
@@ -216,6 +217,7 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
 	u.StoreRoles = slices.DeleteFunc(u.StoreRoles, isRemoved)
 	u.MappedRoles = slices.DeleteFunc(u.MappedRoles, isRemoved)
+	u.ForgetLostRoles()
 	u.StoreClaims = slices.DeleteFunc(u.StoreClaims, func(name string) bool {
 		var before, after any // a missing claim stays nil
 		_, _ = json.Unmarshal(ProfileOf(old).Claims[name], &before), json.Unmarshal(p.Claims[name], &after)
@@ -304,6 +306,9 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 	}
 	if old.GetStore() != "" && row.GetKey() != old.GetKey() {
 		return nil, validation.Errorf("username", "it is managed by the user's directory; change it there")
+	}
+	if err := checkKeepsGivenRoles(v, old, p.Roles); err != nil && !row.GetDisabled() { // nothing holds up a disabling
+		return nil, err
 	}
 	given, err := u.applyPassword(ctx, v, tenant, row, p)
 	if err != nil {

@@ -20,6 +20,13 @@ func UserWarnings(v *state.View, u *state.User) (warnings []string) {
 	if subject := findOtherSubject(v, u); subject != "" {
 		warnings = append(warnings, fmt.Sprintf("roles: this administrator signs in with the subject %q, but her SCIM source has given her another externalId since; check who that is", subject))
 	}
+	for _, given := range u.GetLinkedRoles() {
+		administers := func(rule *state.MappingRule) bool { return v.IsAdminRole(u.GetTenant(), rule.GetRole()) }
+		if !given.GetMayAdminister() && slices.ContainsFunc(given.GetMappedBy(), administers) {
+			warnings = append(warnings, "roles: a provider's rule would let the user administer, "+
+				"but no administrator has confirmed her link there; check that it is hers, and link it again")
+		}
+	}
 	if u.GetEmail() != "" && !u.GetEmailVerified() {
 		warnings = append(warnings, "email: the address is not verified, and applications such as oauth2-proxy refuse such users; turn email_verified on if the address belongs to the user")
 	}

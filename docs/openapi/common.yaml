@@ -43,6 +43,7 @@ components:
     Purge: {name: purge, in: query, description: 'Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin', schema: {type: boolean}}
     IgnoreBin: {name: ignore_bin, in: query, description: 'Add it although a deleted one in the bin has its issuer. Otherwise the answer is 409 with the code `in_bin`', schema: {type: boolean}}
     ConfirmLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+    CutOffAccounts: {name: cut_off_accounts, in: query, description: "Confirms an update that may part the provider's users from their accounts. Without it, such an update gets 409 `cuts_off_accounts`", schema: {type: boolean}}
     DiscardDraft: {name: discard_draft, in: query, description: "Confirms that an administrator's write may discard the draft of the API's developer. Without it, such a write gets 409 `discards_draft`", schema: {type: boolean}}
   headers:
     Immutable: {required: true, schema: {type: string, pattern: '^public, max-age=[0-9]+, immutable$'}}
@@ -126,6 +127,8 @@ components:
         snapshot: {type: string, description: Path of the snapshot to load before the next poll}
         holds: {type: object, additionalProperties: {type: integer}, description: 'Number of objects in the tenant, by kind'}
         settings: {type: string, description: 'With `discards_draft`: what the draft changes'}
+        accounts: {type: integer, description: 'With `cuts_off_accounts`: how many the provider has, up to 50,000'}
+        disabled_accounts: {type: integer, description: 'With `cuts_off_accounts`: how many of those are disabled'}
         key_manager: {type: string, description: The key manager where the request failed}
         id: {type: string, description: ID of the affected key. `state` and `step` describe the same key}
         state: {type: string}

@@ -119,6 +119,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/CutOffAccounts'
       requestBody:
         required: true
         content:
@@ -144,6 +145,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/CutOffAccounts'
       requestBody:
         required: true
         content:
@@ -454,7 +456,7 @@ components:
         confidential: {type: boolean, description: Read-only. True if a client secret is stored. An update ignores it}
         recheck_after: {description: 'A duration, in seconds or such as `15m`, after which a refresh asks the provider again. Defaults to 15 minutes with OpenID Connect, and 0 means never'}
         max_unconfirmed: {description: 'A duration for which a login lasts that the provider cannot confirm. Defaults to 24 hours. From 24 hours on, it spares the users whose leaving SCIM or signals would report. With 0, every recheck must succeed, and without rechecks there is no limit'}
-        keep_accounts: {type: boolean, writeOnly: true, description: 'When issuer, kind or subject_claim changes, confirms that the users are the same and keep their accounts'}
+        keep_accounts: {type: boolean, writeOnly: true, description: 'When issuer, kind or subject_claim changes, says that everybody keeps her subject, and so her account'}
         created_at: {$ref: 'common.yaml#/x-properties/read-only'}
     IdentityProvider:
       type: object
@@ -464,6 +466,7 @@ components:
         confidential: {type: boolean, description: True if a client secret is stored}
         recheck_after: {type: integer, format: int64, description: Seconds after which a refresh asks the provider again}
         max_unconfirmed: {type: integer, format: int64, description: Seconds for which a login lasts that the provider cannot confirm}
+        warnings: {type: array, items: {type: string}, description: 'After an update with `cut_off_accounts`: what it has done to the accounts'}
         created_at: {type: integer, format: int64}
     IdentityProviderList:
       type: object

@@ -466,6 +466,26 @@ paths:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
         <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
+  /admin/v1/users/{id}/links:
+    post:
+      operationId: linkUser
+      tags: [Users]
+      summary: Link a user to a subject of an identity provider, or confirm her link
+      description: |-
+        The subject takes the place of one that she had at that provider, and her logins then end. An account that was cut
+        off from its provider works again. A subject that leads to another account is refused with 400.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/UserLink'}
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Done'}
+        <<: *update-problems
   /admin/v1/users/{id}/credentials:
     get:
       operationId: listUserCredentials
@@ -546,6 +566,7 @@ components:
                 properties:
                   provider: {type: string}
                   subject: {type: string}
+                  roles: {type: array, items: {type: string}, description: 'Those of her `roles` that this provider has given, and that its rules can take away'}
                 additionalProperties: false
           additionalProperties: false
         id: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -553,6 +574,10 @@ components:
         old_password_hash: {$ref: 'common.yaml#/x-properties/read-only'}
         user_store: {$ref: 'common.yaml#/x-properties/read-only'}
         scim_source: {$ref: 'common.yaml#/x-properties/read-only'}
+        identity_provider: {$ref: 'common.yaml#/x-properties/read-only'}
+        provider_subject: {$ref: 'common.yaml#/x-properties/read-only'}
+        cut_off: {$ref: 'common.yaml#/x-properties/read-only'}
+        given_roles: {$ref: 'common.yaml#/x-properties/read-only'}
         provider_roles: {$ref: 'common.yaml#/x-properties/read-only'}
         lapsed_roles: {$ref: 'common.yaml#/x-properties/read-only'}
         locked_until: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -575,13 +600,25 @@ components:
         warnings: {type: array, items: {type: string}, description: 'Data that applications will reject or never see, such as an unverified email address or an unregistered group'}
         user_store: {type: string, description: The user's directory or realm. Omitted for users in the built-in store}
         scim_source: {type: string, description: The SCIM source that manages the user}
-        lapsed_roles: {type: array, items: {type: string}, description: 'The entries in `roles` that give nothing, because their provider or directory is disabled, or no longer maps them'}
+        lapsed_roles: {type: array, items: {type: string}, description: 'The entries in `roles` that give nothing, because their provider or directory is disabled, no longer maps them, or has not confirmed her in time'}
+        identity_provider: {type: string, description: 'The provider that is her only way in, because it has created the account or her SCIM source names it'}
+        provider_subject: {type: string, description: 'Her subject there, if it has created the account'}
+        cut_off: {type: boolean, description: 'The provider or directory that has created the account is gone, or has another issuer or subject claim now'}
+        given_roles:
+          type: array
+          description: The entries in `roles` that a provider's rule gives. An update must keep them
+          items:
+            type: object
+            required: [role, provider]
+            properties:
+              role: {type: string}
+              provider: {type: string}
         provider_roles:
           type: array
           items: {type: string}
           description: |-
             The entries in `roles` that come only from an identity provider. They do not grant scopes that start with
-            `keyraft:`. To assign such a role in Keyraft, remove it from `roles` and add it again.
+            `keyraft:`. For that, give the role by a group, or by a rule in `role_mapping`.
         locked_until: {type: integer, format: int64, description: 'End of the lockout after wrong passwords, in seconds since 1970. Omitted if the account is not locked'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
@@ -656,6 +693,15 @@ components:
         name: {type: string, description: The name that the user chose}
         created_at: {type: integer, format: int64, description: 'In seconds since 1970, like `used_at`'}
         used_at: {type: integer, format: int64}
+        subject: {type: string, description: 'Of a linked account: her subject at the provider'}
+        confirmed: {type: boolean, description: 'Of a linked account: an administrator has made or confirmed the link'}
+    UserLink:
+      type: object
+      required: [provider, subject]
+      properties:
+        provider: {type: string, description: The name of an identity provider}
+        subject: {type: string, description: The value of its subject claim}
+      additionalProperties: false
     SetPasswordRequest:
       type: object
       required: [password]

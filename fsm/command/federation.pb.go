@@ -31,7 +31,8 @@ type PutIdentityProvider struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Provider      *state.IdentityProvider `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
 	Expect        uint64                  `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
-	KeepAccounts  bool                    `protobuf:"varint,3,opt,name=keep_accounts,json=keepAccounts,proto3" json:"keep_accounts,omitempty"` // keep the accounts even if issuer, kind or subject_claim changes
+	KeepAccounts  bool                    `protobuf:"varint,3,opt,name=keep_accounts,json=keepAccounts,proto3" json:"keep_accounts,omitempty"`       // keep the accounts even if issuer, kind or subject_claim changes
+	MovesAccounts bool                    `protobuf:"varint,1200,opt,name=moves_accounts,json=movesAccounts,proto3" json:"moves_accounts,omitempty"` // logins are to move its accounts to a new subject_claim, which every node must know how to do
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -83,6 +84,13 @@ func (x *PutIdentityProvider) GetExpect() uint64 {
 func (x *PutIdentityProvider) GetKeepAccounts() bool {
 	if x != nil {
 		return x.KeepAccounts
+	}
+	return false
+}
+
+func (x *PutIdentityProvider) GetMovesAccounts() bool {
+	if x != nil {
+		return x.MovesAccounts
 	}
 	return false
 }
@@ -283,11 +291,12 @@ var File_fsm_command_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_command_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/command/federation.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1afsm/state/federation.proto\"\xa1\x01\n" +
+	"\x1cfsm/command/federation.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1afsm/state/federation.proto\"\xc9\x01\n" +
 	"\x13PutIdentityProvider\x12>\n" +
 	"\bprovider\x18\x01 \x01(\v2\".keyraft.state.v1.IdentityProviderR\bprovider\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12#\n" +
-	"\rkeep_accounts\x18\x03 \x01(\bR\fkeepAccounts:\r\x88\xb5\x18?\x92\xb5\x18\x01\x0e\x98\xb5\x18\x01\"\xa0\x01\n" +
+	"\rkeep_accounts\x18\x03 \x01(\bR\fkeepAccounts\x12&\n" +
+	"\x0emoves_accounts\x18\xb0\t \x01(\bR\rmovesAccounts:\r\x88\xb5\x18?\x92\xb5\x18\x01\x0e\x98\xb5\x18\x01\"\xa0\x01\n" +
 	"\x16DeleteIdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

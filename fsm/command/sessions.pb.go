@@ -342,8 +342,11 @@ type PutCredential struct {
 	First           bool                   `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`                                              // reject the command if the user already has a factor
 	UserGeneration  uint64                 `protobuf:"varint,6,opt,name=user_generation,json=userGeneration,proto3" json:"user_generation,omitempty"`      // that the user must still have; 0: any
 	Login           *Login                 `protobuf:"bytes,7,opt,name=login,proto3" json:"login,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The credential is a link, and may replace itself. It becomes the key of an account that its provider has created, or whose store
+	// is gone.
+	Moves         bool `protobuf:"varint,1200,opt,name=moves,proto3" json:"moves,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutCredential) Reset() {
@@ -423,6 +426,13 @@ func (x *PutCredential) GetLogin() *Login {
 		return x.Login
 	}
 	return nil
+}
+
+func (x *PutCredential) GetMoves() bool {
+	if x != nil {
+		return x.Moves
+	}
+	return false
 }
 
 // DeleteCredential deletes a user's credential.
@@ -632,7 +642,7 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1a\n" +
-	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x15\x88\xb5\x187\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x01\xb8\xb5\x18\x01\"\xae\x02\n" +
+	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x15\x88\xb5\x187\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x01\xb8\xb5\x18\x01\"\xc5\x02\n" +
 	"\rPutCredential\x12<\n" +
 	"\n" +
 	"credential\x18\x01 \x01(\v2\x1c.keyraft.state.v1.CredentialR\n" +
@@ -642,7 +652,8 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\x11challenge_ends_at\x18\x04 \x01(\x03R\x0fchallengeEndsAt\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\bR\x05first\x12'\n" +
 	"\x0fuser_generation\x18\x06 \x01(\x04R\x0euserGeneration\x12/\n" +
-	"\x05login\x18\a \x01(\v2\x19.keyraft.command.v1.LoginR\x05login:\t\x88\xb5\x188\x92\xb5\x18\x01\f\"\xb7\x01\n" +
+	"\x05login\x18\a \x01(\v2\x19.keyraft.command.v1.LoginR\x05login\x12\x15\n" +
+	"\x05moves\x18\xb0\t \x01(\bR\x05moves:\t\x88\xb5\x188\x92\xb5\x18\x01\f\"\xb7\x01\n" +
 	"\x10DeleteCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +

@@ -67,9 +67,11 @@ type IdentityProvider struct {
 	MaxUnconfirmed  int64                  `protobuf:"varint,242,opt,name=max_unconfirmed,json=maxUnconfirmed,proto3" json:"max_unconfirmed,omitempty"`   // seconds for which a login lasts that it cannot confirm; 0: every recheck must succeed
 	// the deleted SCIM sources that named it, whose leavers stay out; set by the state machine
 	FormerSources []*ScimSource `protobuf:"bytes,243,rep,name=former_sources,json=formerSources,proto3" json:"former_sources,omitempty"`
-	CreatedAt     int64         `protobuf:"varint,27,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds, like updated_at
-	UpdatedAt     int64         `protobuf:"varint,28,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation    uint64        `protobuf:"varint,29,opt,name=generation,proto3" json:"generation,omitempty"`
+	// disabling one of its users also ends what she got through a trusted issuer of the same server; true from format 3 on
+	EndsAtIssuers bool   `protobuf:"varint,1200,opt,name=ends_at_issuers,json=endsAtIssuers,proto3" json:"ends_at_issuers,omitempty"`
+	CreatedAt     int64  `protobuf:"varint,27,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds, like updated_at
+	UpdatedAt     int64  `protobuf:"varint,28,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64 `protobuf:"varint,29,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +379,13 @@ func (x *IdentityProvider) GetFormerSources() []*ScimSource {
 	return nil
 }
 
+func (x *IdentityProvider) GetEndsAtIssuers() bool {
+	if x != nil {
+		return x.EndsAtIssuers
+	}
+	return false
+}
+
 func (x *IdentityProvider) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -543,7 +552,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xa8\r\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xdf\r\n" +
 	"\x10IdentityProvider\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
@@ -593,7 +602,8 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\rrecheck_after\x18\x19 \x01(\x03R\frecheckAfter\x12)\n" +
 	"\x10recheck_disables\x18\x1a \x01(\bR\x0frecheckDisables\x12(\n" +
 	"\x0fmax_unconfirmed\x18\xf2\x01 \x01(\x03R\x0emaxUnconfirmed\x12R\n" +
-	"\x0eformer_sources\x18\xf3\x01 \x03(\v2\x1c.keyraft.state.v1.ScimSourceB\f\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\rformerSources\x12\x1d\n" +
+	"\x0eformer_sources\x18\xf3\x01 \x03(\v2\x1c.keyraft.state.v1.ScimSourceB\f\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\rformerSources\x125\n" +
+	"\x0fends_at_issuers\x18\xb0\t \x01(\bB\f\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\rendsAtIssuers\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x1b \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +

@@ -124,8 +124,9 @@ type User struct {
 	ProvedAt        int64          `protobuf:"varint,42,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                        // seconds: when she signed in to her realm, by the newest ticket that she has shown
 	StoreClaims     []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"`                // the names of the attributes that come from that store
 	// hashes of the DNs of her directory groups that were found to be the only ones with their names
-	NamedGroups []string  `protobuf:"bytes,240,rep,name=named_groups,json=namedGroups,proto3" json:"named_groups,omitempty"`
-	Scim        *ScimUser `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"` // set if a SCIM source manages the user
+	NamedGroups []string       `protobuf:"bytes,240,rep,name=named_groups,json=namedGroups,proto3" json:"named_groups,omitempty"`
+	LinkedRoles []*LinkedRoles `protobuf:"bytes,1200,rep,name=linked_roles,json=linkedRoles,proto3" json:"linked_roles,omitempty"` // one for each provider that gives some
+	Scim        *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                    // set if a SCIM source manages the user
 	// the authors of her disabling; see state.ByAdministrator
 	DisabledBy []string `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`
 	// The state machine sets the rest.
@@ -427,6 +428,13 @@ func (x *User) GetNamedGroups() []string {
 	return nil
 }
 
+func (x *User) GetLinkedRoles() []*LinkedRoles {
+	if x != nil {
+		return x.LinkedRoles
+	}
+	return nil
+}
+
 func (x *User) GetScim() *ScimUser {
 	if x != nil {
 		return x.Scim
@@ -476,6 +484,116 @@ func (x *User) GetGeneration() uint64 {
 	return 0
 }
 
+// LinkedRoles are those of a user's roles that come from an identity provider which she is linked to.
+type LinkedRoles struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Provider    string                 `protobuf:"bytes,1200,opt,name=provider,proto3" json:"provider,omitempty"` // its id
+	Roles       []string               `protobuf:"bytes,1201,rep,name=roles,proto3" json:"roles,omitempty"`
+	MappedBy    []*MappingRule         `protobuf:"bytes,1202,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`           // the rules that matched at her last login; the other roles come by name
+	Imported    []string               `protobuf:"bytes,1203,rep,name=imported,proto3" json:"imported,omitempty"`                           // subset of roles that an import has brought, and that no login has decided about
+	RoleSource  string                 `protobuf:"bytes,1204,opt,name=role_source,json=roleSource,proto3" json:"role_source,omitempty"`     // like User.role_source
+	InUserinfo  bool                   `protobuf:"varint,1205,opt,name=in_userinfo,json=inUserinfo,proto3" json:"in_userinfo,omitempty"`    // like User.roles_in_userinfo
+	ConfirmedAt int64                  `protobuf:"varint,1206,opt,name=confirmed_at,json=confirmedAt,proto3" json:"confirmed_at,omitempty"` // seconds: her last login or recheck there; 0 in a command: now
+	// The state machine sets the rest.
+	MayAdminister bool `protobuf:"varint,1207,opt,name=may_administer,json=mayAdminister,proto3" json:"may_administer,omitempty"`     // an administrator has made or confirmed the link, or the provider is her identity source
+	HasOtherWayIn bool `protobuf:"varint,1208,opt,name=has_other_way_in,json=hasOtherWayIn,proto3" json:"has_other_way_in,omitempty"` // so the roles lapse
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LinkedRoles) Reset() {
+	*x = LinkedRoles{}
+	mi := &file_fsm_state_identity_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LinkedRoles) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LinkedRoles) ProtoMessage() {}
+
+func (x *LinkedRoles) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_identity_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LinkedRoles.ProtoReflect.Descriptor instead.
+func (*LinkedRoles) Descriptor() ([]byte, []int) {
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LinkedRoles) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *LinkedRoles) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
+func (x *LinkedRoles) GetMappedBy() []*MappingRule {
+	if x != nil {
+		return x.MappedBy
+	}
+	return nil
+}
+
+func (x *LinkedRoles) GetImported() []string {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
+}
+
+func (x *LinkedRoles) GetRoleSource() string {
+	if x != nil {
+		return x.RoleSource
+	}
+	return ""
+}
+
+func (x *LinkedRoles) GetInUserinfo() bool {
+	if x != nil {
+		return x.InUserinfo
+	}
+	return false
+}
+
+func (x *LinkedRoles) GetConfirmedAt() int64 {
+	if x != nil {
+		return x.ConfirmedAt
+	}
+	return 0
+}
+
+func (x *LinkedRoles) GetMayAdminister() bool {
+	if x != nil {
+		return x.MayAdminister
+	}
+	return false
+}
+
+func (x *LinkedRoles) GetHasOtherWayIn() bool {
+	if x != nil {
+		return x.HasOtherWayIn
+	}
+	return false
+}
+
 // MappingRule is a rule of a role_mapping that gave a role to a user.
 type MappingRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -487,7 +605,7 @@ type MappingRule struct {
 
 func (x *MappingRule) Reset() {
 	*x = MappingRule{}
-	mi := &file_fsm_state_identity_proto_msgTypes[2]
+	mi := &file_fsm_state_identity_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +617,7 @@ func (x *MappingRule) String() string {
 func (*MappingRule) ProtoMessage() {}
 
 func (x *MappingRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[2]
+	mi := &file_fsm_state_identity_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +630,7 @@ func (x *MappingRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MappingRule.ProtoReflect.Descriptor instead.
 func (*MappingRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MappingRule) GetRemote() string {
@@ -542,7 +660,7 @@ type Attempts struct {
 
 func (x *Attempts) Reset() {
 	*x = Attempts{}
-	mi := &file_fsm_state_identity_proto_msgTypes[3]
+	mi := &file_fsm_state_identity_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +672,7 @@ func (x *Attempts) String() string {
 func (*Attempts) ProtoMessage() {}
 
 func (x *Attempts) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[3]
+	mi := &file_fsm_state_identity_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +685,7 @@ func (x *Attempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
 func (*Attempts) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Attempts) GetFailed() uint32 {
@@ -619,7 +737,7 @@ type Credential struct {
 
 func (x *Credential) Reset() {
 	*x = Credential{}
-	mi := &file_fsm_state_identity_proto_msgTypes[4]
+	mi := &file_fsm_state_identity_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -631,7 +749,7 @@ func (x *Credential) String() string {
 func (*Credential) ProtoMessage() {}
 
 func (x *Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[4]
+	mi := &file_fsm_state_identity_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -644,7 +762,7 @@ func (x *Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Credential.ProtoReflect.Descriptor instead.
 func (*Credential) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Credential) GetTenant() string {
@@ -769,7 +887,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_fsm_state_identity_proto_msgTypes[5]
+	mi := &file_fsm_state_identity_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +899,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[5]
+	mi := &file_fsm_state_identity_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +912,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Session) GetTenant() string {
@@ -984,7 +1102,7 @@ type PendingLogin struct {
 
 func (x *PendingLogin) Reset() {
 	*x = PendingLogin{}
-	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	mi := &file_fsm_state_identity_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1114,7 @@ func (x *PendingLogin) String() string {
 func (*PendingLogin) ProtoMessage() {}
 
 func (x *PendingLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	mi := &file_fsm_state_identity_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1127,7 @@ func (x *PendingLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingLogin.ProtoReflect.Descriptor instead.
 func (*PendingLogin) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PendingLogin) GetMarkers() []string {
@@ -1046,7 +1164,7 @@ type SAMLLogin struct {
 
 func (x *SAMLLogin) Reset() {
 	*x = SAMLLogin{}
-	mi := &file_fsm_state_identity_proto_msgTypes[7]
+	mi := &file_fsm_state_identity_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1058,7 +1176,7 @@ func (x *SAMLLogin) String() string {
 func (*SAMLLogin) ProtoMessage() {}
 
 func (x *SAMLLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[7]
+	mi := &file_fsm_state_identity_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,7 +1189,7 @@ func (x *SAMLLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SAMLLogin.ProtoReflect.Descriptor instead.
 func (*SAMLLogin) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SAMLLogin) GetProvider() string {
@@ -1115,7 +1233,7 @@ type SessionApplication struct {
 
 func (x *SessionApplication) Reset() {
 	*x = SessionApplication{}
-	mi := &file_fsm_state_identity_proto_msgTypes[8]
+	mi := &file_fsm_state_identity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1245,7 @@ func (x *SessionApplication) String() string {
 func (*SessionApplication) ProtoMessage() {}
 
 func (x *SessionApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[8]
+	mi := &file_fsm_state_identity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1258,7 @@ func (x *SessionApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionApplication.ProtoReflect.Descriptor instead.
 func (*SessionApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SessionApplication) GetEntityId() string {
@@ -1183,7 +1301,7 @@ type Consent struct {
 
 func (x *Consent) Reset() {
 	*x = Consent{}
-	mi := &file_fsm_state_identity_proto_msgTypes[9]
+	mi := &file_fsm_state_identity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1313,7 @@ func (x *Consent) String() string {
 func (*Consent) ProtoMessage() {}
 
 func (x *Consent) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[9]
+	mi := &file_fsm_state_identity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1326,7 @@ func (x *Consent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consent.ProtoReflect.Descriptor instead.
 func (*Consent) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Consent) GetTenant() string {
@@ -1297,7 +1415,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_fsm_state_identity_proto_msgTypes[10]
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1427,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[10]
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1440,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Role) GetTenant() string {
@@ -1390,7 +1508,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	mi := &file_fsm_state_identity_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1520,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	mi := &file_fsm_state_identity_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1533,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Group) GetTenant() string {
@@ -1491,7 +1609,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_fsm_state_identity_proto_msgTypes[12]
+	mi := &file_fsm_state_identity_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1621,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[12]
+	mi := &file_fsm_state_identity_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1634,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{12}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Scope) GetTenant() string {
@@ -1639,7 +1757,7 @@ type ClaimRule struct {
 
 func (x *ClaimRule) Reset() {
 	*x = ClaimRule{}
-	mi := &file_fsm_state_identity_proto_msgTypes[13]
+	mi := &file_fsm_state_identity_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1769,7 @@ func (x *ClaimRule) String() string {
 func (*ClaimRule) ProtoMessage() {}
 
 func (x *ClaimRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[13]
+	mi := &file_fsm_state_identity_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1782,7 @@ func (x *ClaimRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRule.ProtoReflect.Descriptor instead.
 func (*ClaimRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{13}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ClaimRule) GetClaim() string {
@@ -1765,7 +1883,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\"9\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xfd\r\n" +
+	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xca\x0e\n" +
 	"\x04User\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x02id\x12 \n" +
@@ -1813,7 +1931,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12!\n" +
 	"\tproved_at\x18* \x01(\x03B\x04\xb0\xb5\x18\x02R\bprovedAt\x12!\n" +
 	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12,\n" +
-	"\fnamed_groups\x18\xf0\x01 \x03(\tB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vnamedGroups\x124\n" +
+	"\fnamed_groups\x18\xf0\x01 \x03(\tB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vnamedGroups\x12K\n" +
+	"\flinked_roles\x18\xb0\t \x03(\v2\x1d.keyraft.state.v1.LinkedRolesB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vlinkedRoles\x124\n" +
 	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserB\x04ص\x18\x02R\x04scim\x12)\n" +
 	"\vdisabled_by\x18! \x03(\tB\b\xb0\xb5\x18\x01ص\x18\x01R\n" +
 	"disabledBy\x12+\n" +
@@ -1825,7 +1944,19 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"updated_at\x18% \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18& \x01(\x04R\n" +
-	"generation\"9\n" +
+	"generation\"\xd5\x02\n" +
+	"\vLinkedRoles\x12\x1b\n" +
+	"\bprovider\x18\xb0\t \x01(\tR\bprovider\x12\x15\n" +
+	"\x05roles\x18\xb1\t \x03(\tR\x05roles\x12;\n" +
+	"\tmapped_by\x18\xb2\t \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1b\n" +
+	"\bimported\x18\xb3\t \x03(\tR\bimported\x12 \n" +
+	"\vrole_source\x18\xb4\t \x01(\tR\n" +
+	"roleSource\x12 \n" +
+	"\vin_userinfo\x18\xb5\t \x01(\bR\n" +
+	"inUserinfo\x12\"\n" +
+	"\fconfirmed_at\x18\xb6\t \x01(\x03R\vconfirmedAt\x12&\n" +
+	"\x0emay_administer\x18\xb7\t \x01(\bR\rmayAdminister\x12(\n" +
+	"\x10has_other_way_in\x18\xb8\t \x01(\bR\rhasOtherWayIn\"9\n" +
 	"\vMappingRule\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x8a\x01\n" +
@@ -1985,38 +2116,41 @@ func file_fsm_state_identity_proto_rawDescGZIP() []byte {
 	return file_fsm_state_identity_proto_rawDescData
 }
 
-var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attribute)(nil),          // 0: keyraft.state.v1.Attribute
 	(*User)(nil),               // 1: keyraft.state.v1.User
-	(*MappingRule)(nil),        // 2: keyraft.state.v1.MappingRule
-	(*Attempts)(nil),           // 3: keyraft.state.v1.Attempts
-	(*Credential)(nil),         // 4: keyraft.state.v1.Credential
-	(*Session)(nil),            // 5: keyraft.state.v1.Session
-	(*PendingLogin)(nil),       // 6: keyraft.state.v1.PendingLogin
-	(*SAMLLogin)(nil),          // 7: keyraft.state.v1.SAMLLogin
-	(*SessionApplication)(nil), // 8: keyraft.state.v1.SessionApplication
-	(*Consent)(nil),            // 9: keyraft.state.v1.Consent
-	(*Role)(nil),               // 10: keyraft.state.v1.Role
-	(*Group)(nil),              // 11: keyraft.state.v1.Group
-	(*Scope)(nil),              // 12: keyraft.state.v1.Scope
-	(*ClaimRule)(nil),          // 13: keyraft.state.v1.ClaimRule
-	(*ScimUser)(nil),           // 14: keyraft.state.v1.ScimUser
-	(*ScimGroup)(nil),          // 15: keyraft.state.v1.ScimGroup
+	(*LinkedRoles)(nil),        // 2: keyraft.state.v1.LinkedRoles
+	(*MappingRule)(nil),        // 3: keyraft.state.v1.MappingRule
+	(*Attempts)(nil),           // 4: keyraft.state.v1.Attempts
+	(*Credential)(nil),         // 5: keyraft.state.v1.Credential
+	(*Session)(nil),            // 6: keyraft.state.v1.Session
+	(*PendingLogin)(nil),       // 7: keyraft.state.v1.PendingLogin
+	(*SAMLLogin)(nil),          // 8: keyraft.state.v1.SAMLLogin
+	(*SessionApplication)(nil), // 9: keyraft.state.v1.SessionApplication
+	(*Consent)(nil),            // 10: keyraft.state.v1.Consent
+	(*Role)(nil),               // 11: keyraft.state.v1.Role
+	(*Group)(nil),              // 12: keyraft.state.v1.Group
+	(*Scope)(nil),              // 13: keyraft.state.v1.Scope
+	(*ClaimRule)(nil),          // 14: keyraft.state.v1.ClaimRule
+	(*ScimUser)(nil),           // 15: keyraft.state.v1.ScimUser
+	(*ScimGroup)(nil),          // 16: keyraft.state.v1.ScimGroup
 }
 var file_fsm_state_identity_proto_depIdxs = []int32{
 	0,  // 0: keyraft.state.v1.User.attributes:type_name -> keyraft.state.v1.Attribute
-	2,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
-	14, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
-	8,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
-	7,  // 4: keyraft.state.v1.Session.saml_logins:type_name -> keyraft.state.v1.SAMLLogin
-	15, // 5: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
-	13, // 6: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	3,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
+	2,  // 2: keyraft.state.v1.User.linked_roles:type_name -> keyraft.state.v1.LinkedRoles
+	15, // 3: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
+	3,  // 4: keyraft.state.v1.LinkedRoles.mapped_by:type_name -> keyraft.state.v1.MappingRule
+	9,  // 5: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
+	8,  // 6: keyraft.state.v1.Session.saml_logins:type_name -> keyraft.state.v1.SAMLLogin
+	16, // 7: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
+	14, // 8: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_identity_proto_init() }
@@ -2026,14 +2160,14 @@ func file_fsm_state_identity_proto_init() {
 	}
 	file_fsm_state_options_proto_init()
 	file_fsm_state_scim_proto_init()
-	file_fsm_state_identity_proto_msgTypes[13].OneofWrappers = []any{}
+	file_fsm_state_identity_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_identity_proto_rawDesc), len(file_fsm_state_identity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -33,9 +33,27 @@ func (v *View) KeyManagerBehind(p *IdentityProvider) *KeyManager {
 	return m
 }
 
-// AccountsElsewhere returns a user as the subject of each key manager at which she signs in. credentials and source are
-// hers; source may be nil. What ends with these counts only in her tenant.
-func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *ScimSource) (accounts []*Principal) {
+// IssuersBehind returns the trusted issuers that are the same server as the provider p, and whose subjects, which have no account
+// here, are those of p. p may be nil.
+func (v *View) IssuersBehind(p *IdentityProvider) []*TrustedIssuer {
+	return slices.DeleteFunc(slices.Clone(v.TrustedIssuersOf(p.GetTenant(), p.GetIssuer())), func(i *TrustedIssuer) bool {
+		return i.GetMapToUser() || cmp.Or(i.GetSubjectClaim(), "sub") != cmp.Or(p.GetSubjectClaim(), "sub")
+	})
+}
+
+// NamesAtIssuers returns the names that the person with these keys has at the trusted issuers behind her providers.
+func (v *View) NamesAtIssuers(tenant string, keys []LinkedAccount) (names []AssertedName) {
+	for _, key := range keys {
+		if p := v.IdentityProviderByID(tenant, key.Provider); p != nil && len(v.IssuersBehind(p)) > 0 {
+			names = append(names, AssertedName{Issuer: p.GetIssuer(), Value: key.Subject})
+		}
+	}
+	return names
+}
+
+// KeysAtProviders returns a user's subject at her store, and at each provider at which she signs in. credentials and source are
+// hers; source may be nil.
+func (v *View) KeysAtProviders(u *User, credentials []*Credential, source *ScimSource) []LinkedAccount {
 	links := []LinkedAccount{{Provider: u.GetStore(), Subject: u.GetStoreUser()}}
 	for _, c := range credentials {
 		if link := c.LinkedAccount(); !slices.Contains(links, link) {
@@ -51,11 +69,13 @@ func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *Sci
 		}
 		links = append(links, link)
 	}
+	return slices.DeleteFunc(links, func(link LinkedAccount) bool { return link.Subject == "" })
+}
 
-	for _, link := range links {
-		if link.Subject == "" {
-			continue
-		}
+// AccountsElsewhere returns a user as the subject of each key manager at which she signs in. It takes what KeysAtProviders does.
+// What ends with these counts only in her tenant.
+func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *ScimSource) (accounts []*Principal) {
+	for _, link := range v.KeysAtProviders(u, credentials, source) {
 		p := v.IdentityProviderByID(u.GetTenant(), link.Provider)
 		if m := v.KeyManagerBehind(p); m != nil {
 			accounts = append(accounts, &Principal{

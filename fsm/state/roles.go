@@ -64,17 +64,31 @@ func (v *View) IsRoleGranted(user *User, role string) bool {
 	if !v.HoldsRole(user, role) || v.isRoleWithheld(user, role) {
 		return false
 	}
+	if _, isGranted := v.linksGive(user, role); isGranted || user.isOnlyFromLinks(role) {
+		return isGranted
+	}
+	if !v.holdsBesideLinks(user, role) {
+		return false
+	}
 	return !slices.Contains(user.GetStoreRoles(), role) || slices.Contains(user.GetMappedRoles(), role)
 }
 
 // HoldsRole reports whether the user has the role directly, not through a group. A role may come from a
 // role_mapping rule of the user's identity provider, directory or Kerberos realm. Such a role no longer
 // counts once the rule is removed or that source is disabled. Nor does any role of a provider that now reads them in another way,
-// or one that it gave by name, if it has stopped doing so.
+// or one that it gave by name, if it has stopped doing so. The roles of a linked account can also lapse; see LapseOf.
 func (v *View) HoldsRole(user *User, role string) bool {
 	if !slices.Contains(user.GetRoles(), role) {
 		return false
 	}
+	if isHeld, _ := v.linksGive(user, role); isHeld || user.isOnlyFromLinks(role) {
+		return isHeld
+	}
+	return v.holdsBesideLinks(user, role)
+}
+
+// holdsBesideLinks is HoldsRole for one of the user's roles that an administrator or her store has given.
+func (v *View) holdsBesideLinks(user *User, role string) bool {
 	if user.GetRoleSource() != "" && slices.Contains(user.GetStoreRoles(), role) {
 		p := v.IdentityProviderByID(user.GetTenant(), user.GetStore())
 		if !p.ReadsRolesAs(user.GetRoleSource()) {

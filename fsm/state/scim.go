@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -199,4 +200,13 @@ func (v *View) RolesGivenBy(g *Group) []string {
 		return g.GetRoles()
 	}
 	return slices.DeleteFunc(slices.Clone(g.GetRoles()), func(role string) bool { return v.IsAdminRole(g.GetTenant(), role) })
+}
+
+// HasOutsiders reports whether a source's group has members that a rename would leave behind: clients, or other users than the source's.
+func (v *View) HasOutsiders(g *Group) (bool, error) {
+	tenant, name := g.GetTenant(), g.GetName()
+	own, errOwn := v.ScimUserIDs(tenant, g.GetScim().GetSource(), ScimMemberOf(name))
+	users, errUsers := lookUp(v.db.Scan, tenant, UsersByGroup, len(own)+1, name)
+	clients, errClients := lookUp(v.db.Scan, tenant, ClientsByGroup, 1, name)
+	return len(users)+len(clients) > len(own), errors.Join(errOwn, errUsers, errClients)
 }

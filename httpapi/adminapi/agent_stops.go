@@ -119,6 +119,11 @@ func (r *request) findPerson(name string) (*state.User, error) {
 // or verified address, or the subject of a person who has an account only at another issuer.
 func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Revoked, error) {
 	user, err := r.findPerson(name)
+	if user == nil && err == nil {
+		atProvider := new(resolvedTarget)
+		err = a.addAccountsOf(r, atProvider, new(tokens.Target), name)
+		user = atProvider.user
+	}
 	if err != nil {
 		return tokens.Revoked{}, err
 	}

@@ -101,7 +101,10 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 		if err != nil {
 			return done, err
 		}
-		err = a.revokePeople(ctx, r, []person{found}, t.IssuedBefore, &done)
+		if err := a.revokePeople(ctx, r, []person{found}, t.IssuedBefore, &done); err != nil {
+			return done, err
+		}
+		err = a.revokeAccountsAt(r, found, t, &done)
 		return done, err
 	}
 

@@ -63,7 +63,8 @@ type providerBody struct {
 	RecheckDisables bool              `json:"recheck_disables,omitempty" store:"RecheckDisables"`
 	MaxUnconfirmed  json.RawMessage   `json:"max_unconfirmed,omitempty" store:"-"`
 
-	record *state.IdentityProvider // built from the fields during validation
+	record        *state.IdentityProvider // built from the fields during validation
+	movesAccounts bool                    // see command.PutIdentityProvider
 }
 
 var providerFields = storetag.MustMap[providerBody, state.IdentityProvider](
@@ -79,7 +80,7 @@ func (a *api) providerEndpoints() []endpoint {
 	g := &collection[providerBody]{
 		maxBody: maxMetadataBody,
 		path:    path, list: "identity providers", noun: "identity provider",
-		binKind: state.BinIdentityProvider, deleteQuery: []string{purgeParam},
+		binKind: state.BinIdentityProvider, deleteQuery: []string{purgeParam}, updateQuery: []string{cutOffParam},
 		issuers: func(in *providerBody) []string { return []string{in.record.GetIssuer()} },
 		rows: func(v *state.View, tenant string) access.Reader[row[providerBody]] {
 			return rowsOf(v.IdentityProviders(tenant), line, (*state.IdentityProvider).GetName, (*state.IdentityProvider).GetDisplayName)
@@ -88,9 +89,16 @@ func (a *api) providerEndpoints() []endpoint {
 			p := v.IdentityProvider(tenant, name)
 			return line(p), p != nil
 		},
-		check: a.checkProvider,
+		check: func(r *request, name string, in *providerBody) error {
+			if err := a.checkProvider(r, name, in); err != nil {
+				return err
+			}
+			return a.checkKeepsAccounts(r, r.view.IdentityProvider(r.tenant, name), in)
+		},
 		put: func(_ string, in *row[providerBody], expect uint64) command.Command {
-			return &command.PutIdentityProvider{Provider: in.Body.record, Expect: expect, KeepAccounts: in.Body.KeepAccounts}
+			return &command.PutIdentityProvider{
+				Provider: in.Body.record, Expect: expect, KeepAccounts: in.Body.KeepAccounts, MovesAccounts: in.Body.movesAccounts,
+			}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteIdentityProvider{Tenant: r.tenant, Name: name, Expect: expect, Purge: r.purges()}, nil

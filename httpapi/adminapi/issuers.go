@@ -281,7 +281,7 @@ var convertClaimMappings = storetag.Convert(mappingRecords, mappingsOf)
 
 func mappingRecords(all []claimMapping) (out []*state.ClaimMapping) {
 	for _, m := range all {
-		out = append(out, &state.ClaimMapping{Remote: m.Remote, Local: m.Local})
+		out = append(out, &state.ClaimMapping{Remote: strings.TrimSpace(m.Remote), Local: strings.TrimSpace(m.Local)})
 	}
 	return out
 }

@@ -27,17 +27,22 @@ func (r *request) findAccountsElsewhere(u *state.User) (people []person, err err
 	if u == nil {
 		return nil, nil
 	}
-	var source *state.ScimSource
-	if u.GetScim() != nil {
-		if source, err = r.view.ScimSource(r.tenant, u.GetScim().GetSource()); err != nil {
-			return nil, err
-		}
-	}
-	credentials, err := r.view.CredentialsOf(r.tenant, u.GetId())
+	credentials, source, err := r.readWaysIn(u)
 	for _, account := range r.view.AccountsElsewhere(u, credentials, source) {
 		people = append(people, person{account, []string{account.Target}})
 	}
 	return people, err
+}
+
+// readWaysIn returns a user's credentials, and her SCIM source or nil.
+func (r *request) readWaysIn(u *state.User) (credentials []*state.Credential, source *state.ScimSource, err error) {
+	if u.GetScim() != nil {
+		if source, err = r.view.ScimSource(r.tenant, u.GetScim().GetSource()); err != nil {
+			return nil, nil, err
+		}
+	}
+	credentials, err = r.view.CredentialsOf(r.tenant, u.GetId())
+	return credentials, source, err
 }
 
 // findPersonAt adds to the subject p what is known here of a user of that name who has signed in at p's server. Her name may have the
@@ -72,9 +77,7 @@ func (a *api) revokePeople(ctx context.Context, r *request, people []person, iss
 		ctx, cancel := context.WithTimeout(ctx, a.WriteTimeout)
 		defer cancel()
 		revoked, err := a.commitStop(ctx, newRevoke(p.Principal, subject, issuedBefore, state.KeptForGood))
-		if revoked.Seq > done.Seq {
-			done.Revoked = revoked
-		}
+		done.advance(revoked)
 		return err
 	}
 

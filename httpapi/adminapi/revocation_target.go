@@ -28,6 +28,7 @@ type resolvedTarget struct {
 	elsewhere []state.ExternalRevocation // at other key managers
 	people    []person                   // the user at other key managers
 	subjects  int                        // number of sub values that tokens may use for the user, client or external subject
+	warnings  []string
 }
 
 // resolveTarget looks up the user, client, application or key that a revocation targets. An unknown target is
@@ -57,12 +58,16 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 		return n, a.findApplication(r, n, t)
 	case t.Subject != "":
 		subject, err := r.view.SubjectInTokens(r.tenant, t.Subject)
-		if err != nil || subject != t.Subject {
+		switch {
+		case err != nil:
+		case subject != t.Subject:
 			n.targets[0].Subject = subject
 			n.subjects = 1
-			return n, err
+			err = a.addAccountsOf(r, n, t, t.Subject)
+		default:
+			err = a.findSubject(r, n, t, force)
 		}
-		if err := a.findSubject(r, n, t, force); err != nil || t.KeyManager != "" {
+		if err != nil || t.KeyManager != "" {
 			return n, err
 		}
 		n.people, err = r.findAccountsElsewhere(n.user)
@@ -99,7 +104,8 @@ func (r *request) revokedBefore(kind, target string) bool {
 }
 
 // findSubject looks up whom a revocation of t.Subject affects, and adds the matches to n. A match is a user
-// (by ID, pairwise subject or username), a client, or a subject of a trusted issuer. An unknown subject
+// (by ID, pairwise subject or username), a client, or a subject of a trusted issuer or an identity provider.
+// An unknown subject
 // causes a 404 error, unless force is true or the subject was revoked before.
 func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force bool) error {
 	user, err := r.view.UserBySubject(r.tenant, t.Subject)
@@ -141,9 +147,17 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		n.subjects++
 	}
 
+	if user == nil && !client {
+		if err := a.addAccountsOf(r, n, t, t.Subject); err != nil {
+			return err
+		}
+	}
+
 	switch literal := client || vouched || force || r.revokedBefore(verify.KindSubject, t.Subject); {
-	case literal && n.user != nil: // the username is also the subject of a different principal
+	case literal && user != nil: // the username is also the subject of a different principal
 		n.targets = append(n.targets, *t)
+	case !literal && user == nil && n.user != nil: // only her provider calls her that
+		n.targets = n.targets[1:]
 	case !literal && n.user == nil:
 		return a.unknownSubject(r, t.Subject)
 	}
@@ -165,7 +179,7 @@ func (a *api) unknownSubject(r *request, subject string) error {
 			"to revoke only Keyraft's own tokens anyway, use the option force", strings.Join(others, " or "))
 	}
 	return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "subject",
-		"nothing was revoked: the tenant has no user with this id or name, no such client, "+
+		"nothing was revoked: the tenant has no user with this id or name, no such client, no such subject at an identity provider, "+
 			"and issued no tokens to such a subject of a trusted issuer%s; %s", a.suggestUsers(r, subject), advice)
 }
 

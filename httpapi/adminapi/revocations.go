@@ -206,11 +206,12 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 	out := revokeResponse{Revoked: done, Found: met, ExternalRevocations: access.DescribeExternalRevocations(n.elsewhere)}
 	if err == nil && n.user != nil {
 		notifyErr := a.Users.NotifyEndedSessions(ctx, n.user) // her accounts elsewhere end even if this fails
+		issuersErr := a.revokeAtIssuers(ctx, r, n.user, t.IssuedBefore, &out)
 		revokeErr := a.revokePeople(command.WithoutKey(r.ctx), r, n.people, t.IssuedBefore, &out)
-		err = cmp.Or(notifyErr, revokeErr)
+		err = cmp.Or(notifyErr, issuersErr, revokeErr)
 	}
 	if t.Subject != "" && t.KeyManager == "" {
-		out.Warnings = append(out.Warnings, r.warnOfOtherKeyManagers(n.people)...)
+		out.Warnings = slices.Concat(out.Warnings, n.warnings, r.warnOfOtherKeyManagers(n.people))
 	}
 	return out, err
 }

@@ -46,7 +46,10 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 	}
 	var links []*state.Credential
 	for i, link := range from.Links {
-		if slices.Contains(from.Links[:i], link) {
+		isSame := func(other federation.ImportedLink) bool {
+			return other.Provider == link.Provider && other.Subject == link.Subject
+		}
+		if slices.ContainsFunc(from.Links[:i], isSame) {
 			continue
 		}
 		credential, err := a.Federation.ConvertLink(r.view, r.tenant, key, link)

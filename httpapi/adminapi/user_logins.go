@@ -67,6 +67,9 @@ type credential struct {
 	Name      string `json:"name,omitempty"`
 	CreatedAt int64  `json:"created_at"`
 	UsedAt    int64  `json:"used_at,omitempty"`
+	// Of a linked account:
+	Subject   string `json:"subject,omitempty"`
+	Confirmed bool   `json:"confirmed,omitempty"` // an administrator has made or confirmed the link
 }
 
 // listUserRows sends one page of the sessions or consents of the user named in the URL path. kind names the
@@ -192,6 +195,7 @@ func (a *api) listCredentials(r *request) error {
 	for _, c := range rows {
 		all = append(all, credential{
 			ID: c.GetId(), Kind: c.GetKind(), Name: c.GetName(), CreatedAt: c.GetCreatedAt() / 1000, UsedAt: c.GetUsedAt() / 1000,
+			Subject: c.LinkedAccount().Subject, Confirmed: c.LinkHistory().ByAdministrator,
 		})
 	}
 	p, err := pageOf(a, r, "credentials of "+u.GetId(), all, func(c *credential) string { return c.ID })

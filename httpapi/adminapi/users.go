@@ -3,7 +3,6 @@ package adminapi
 import (
 	"encoding/json"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -45,6 +44,7 @@ func (a *api) userEndpoints() []endpoint {
 			serve: a.deleteUser,
 		},
 		{method: "POST", path: usersPath + "/{id}/password", tenanted: true, idempotent: true, serve: a.setPassword},
+		{method: "POST", path: usersPath + "/{id}/links", tenanted: true, timeout: 2 * a.WriteTimeout, serve: a.linkUser},
 		{method: "DELETE", path: usersPath + "/{id}/logins", tenanted: true, timeout: 3*a.WriteTimeout + signOutTimeout, serve: a.endLogins},
 		{method: "DELETE", path: usersPath + "/{id}/lockout", tenanted: true, serve: a.unlockUser},
 		{method: "DELETE", path: "/admin/v1/lockouts/{id}", tenanted: true, serve: a.unlockName},
@@ -59,6 +59,11 @@ type user struct {
 	OldHash     bool   `json:"old_password_hash,omitempty"` // the hash was imported, and the user has not signed in since
 	UserStore   string `json:"user_store,omitempty"`        // the directory or realm that the user comes from
 	SCIMSource  string `json:"scim_source,omitempty"`
+	// IdentityProvider is her only way in, if it has created the account, or her SCIM source names it.
+	IdentityProvider string      `json:"identity_provider,omitempty"`
+	ProviderSubject  string      `json:"provider_subject,omitempty"` // set if it has created the account
+	IsCutOff         bool        `json:"cut_off,omitempty"`          // see state.View.IsStranded
+	GivenRoles       []givenRole `json:"given_roles,omitempty"`
 	// ProviderRoles are the user's roles that come only from an identity provider.
 	ProviderRoles []string `json:"provider_roles,omitempty"`
 	// LapsedRoles are those that her provider or directory gave at her last login, and gives no longer.
@@ -76,15 +81,14 @@ func (a *api) userOf(r *request, u *state.User) *user {
 	if u.GetStore() != "" {
 		store, _, _ = strings.Cut(u.GetUsername(), "/")
 	}
-	return &user{
+	out := &user{
 		Warnings: identity.UserWarnings(r.view, u),
 		ID:       u.GetId(), Profile: *identity.ProfileOf(u), HasPassword: u.GetPassword() != "",
 		OldHash: a.Users.HasOldHash(u), UserStore: store, SCIMSource: u.GetScim().GetSource(),
-		ProviderRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()),
-			func(role string) bool { return slices.Contains(u.GetMappedRoles(), role) }),
-		LapsedRoles: slices.DeleteFunc(slices.Clone(u.GetStoreRoles()), func(role string) bool { return r.view.HoldsRole(u, role) }),
-		CreatedAt:   u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
+		CreatedAt: u.GetCreatedAt() / 1000, UpdatedAt: u.GetUpdatedAt() / 1000, Generation: u.GetGeneration(),
 	}
+	out.describeProviders(r.view, u)
+	return out
 }
 
 func (a *api) writeUser(r *request, status int, u *state.User) error {
@@ -452,6 +456,9 @@ func (a *api) endLogins(r *request) error {
 		}
 
 		if err := a.Users.EndLogins(r.ctx, r.view, r.tenant, u.GetId()); err != nil {
+			return err
+		}
+		if err := a.revokeAtIssuers(r.ctx, r, u, 0, new(revokeResponse)); err != nil {
 			return err
 		}
 		return a.revokePeople(command.WithoutKey(r.ctx), r, people, 0, new(revokeResponse))

@@ -180,6 +180,9 @@ func (x *pageRequest) finishExternalLogin(id string, a *federation.ExternalLogin
 	user, login, err := x.p.Federation.Admit(x.ctx, x.view, a)
 	if errors.Is(err, federation.ErrUnknown) {
 		x.noteRefusal(err)
+		if errors.Is(err, federation.ErrDisabled) {
+			return x.showNextStep(r, authorize.CurrentLogin{}, "outside.disabled")
+		}
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unknown")
 	}
 	if err != nil {
@@ -189,7 +192,7 @@ func (x *pageRequest) finishExternalLogin(id string, a *federation.ExternalLogin
 		return err
 	}
 	if user.GetDisabled() {
-		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unknown")
+		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.disabled")
 	}
 
 	if len(a.Hint) > maxHint {

@@ -11,20 +11,26 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // ErrUnknown means that an externally authenticated user has no local account and provisioning is off.
 var ErrUnknown = errors.New("the provider authenticated a user who has no account here")
 
-var errDisabled = fmt.Errorf("%w: an account of this subject is disabled", ErrUnknown)
+// ErrDisabled is the ErrUnknown of somebody who has an account, but may not use it.
+var ErrDisabled = fmt.Errorf("%w that she may use: it is disabled", ErrUnknown)
 
-// ResolveUser returns the local account for an external login: a linked account, or else a provisioned
-// account. It links by email only if both sides verified the address, to prevent account takeover. It returns
-// ErrUnknown if the login does not meet bound_claims, if there is no account and provisioning is off, if any of her accounts is
-// disabled, or if a SCIM source says that she has left or admits only its own users.
+// ResolveUser returns the account of an external login, with the roles and claims that the provider's rules give. It links by email
+// only if both sides verified the address, to prevent account takeover. It returns ErrUnknown if the login does not meet bound_claims,
+// if there is no account and provisioning is off, if any of her accounts is disabled, or if a SCIM source says that she has left or
+// admits only its own users.
 func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogin) (*state.User, error) {
 	if err := a.checkConditions(); err != nil {
+		return nil, err
+	}
+	v, err := l.followKey(ctx, v, a)
+	if err != nil {
 		return nil, err
 	}
 
@@ -48,74 +54,113 @@ func sourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, e
 // isDeleted reports whether a result of sourcesOf is a deleted source.
 func isDeleted(source *state.ScimSource) bool { return source.GetGeneration() == 0 }
 
+// resolveAccount is ResolveUser without regard to SCIM. provision says whether accounts that logins create may be used.
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
-	p := a.Provider
-	linked, err := l.linkedUser(v, p, a.externalID)
-	if err != nil {
-		return nil, err
-	}
-	created, err := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), a.externalID)
+	p, person := a.Provider, l.mapUser(a)
+	user, err := l.findAccount(ctx, v, a)
 	if err != nil {
 		return nil, err
 	}
 
-	followsLink := linked != nil && maySignInAt(v, linked, p)
-	if followsLink {
-		if linked, err = l.cfg.Users.RefreshUser(ctx, v, linked); err != nil {
-			return nil, err
-		}
+	isCreated := user.GetStore() == p.GetId()
+	switch {
+	case user != nil && !isCreated:
+		return l.cfg.Users.UpdateLinked(ctx, person, user.GetId())
+	case isCreated && provision:
+		person.Account = user.GetId()
+		return l.provision(ctx, v, p, person)
+	}
+
+	if user, err = l.byEmail(v, a, person); err != nil {
+		return nil, err
 	}
 	switch {
-	case linked.GetDisabled(), created.GetDisabled() && !(followsLink && isOnlyNotJoined(created)):
-		return nil, errDisabled
-	case followsLink:
-		return linked, l.limitRoles(ctx, v, created, a)
-	}
-
-	person := l.mapUser(a)
-	user, err := l.byEmail(v, a, person)
-	if err != nil {
-		return user, err
-	}
-	if user != nil {
-		errLink := l.storeLink(ctx, user, a)
-		errRoles := l.limitRoles(ctx, v, created, a) // even if the link was not stored
-		if errLink != nil {
-			return user, errLink
-		}
-		return user, errRoles
-	}
-
-	if !provision {
+	case user != nil:
+		return l.linkAndUpdate(ctx, user, a)
+	case !provision:
 		return nil, ErrUnknown
 	}
-	user, err = l.cfg.Users.ProvisionUser(ctx, v, person)
+
+	// The ID that follows from her key is taken if its account has moved to another one.
+	former, err := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), a.externalID)
+	if err != nil {
+		return nil, err
+	}
+	if former != nil {
+		if person.Link, err = newLink(p, a.externalID, state.LinkHistory{}); err != nil {
+			return nil, err
+		}
+		random := seal.GenerateKey()
+		person.Account = seal.EncodeRandom(random[:16])
+		person.Link.Tenant, person.Link.User = p.GetTenant(), person.Account
+	}
+	return l.provision(ctx, v, p, person)
+}
+
+// findAccount returns the account that a login's key leads to, or nil. It returns ErrDisabled if any of the person's is disabled.
+func (l *Broker) findAccount(ctx context.Context, v *state.View, a *ExternalLogin) (user *state.User, err error) {
+	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
+	if err != nil {
+		return nil, err
+	}
+	for _, account := range accounts {
+		isSpare := user != nil && isOnlyNotJoined(account)
+		if user == nil && maySignInAt(v, account, a.Provider) {
+			if account, err = l.cfg.Users.RefreshUser(ctx, v, account); err != nil {
+				return nil, err
+			}
+			user = account
+		}
+		if account.GetDisabled() && !isSpare {
+			return nil, ErrDisabled
+		}
+	}
+	return user, nil
+}
+
+func (l *Broker) provision(ctx context.Context, v *state.View, p *state.IdentityProvider, person *identity.ExternalUser) (*state.User, error) {
+	user, err := l.cfg.Users.ProvisionUser(ctx, v, person)
 	if errors.Is(err, command.Conflict) {
 		return nil, l.rejectResponse(p, errors.New("too many accounts here have the name that it gives; set username_claim"))
 	}
 	return user, err
 }
 
-// limitRoles takes the roles that a login no longer gives from the account that an earlier one has created, if any. Logins do not
-// update that once they lead to a linked account.
-func (l *Broker) limitRoles(ctx context.Context, v *state.View, created *state.User, a *ExternalLogin) error {
-	if created == nil {
-		return nil
+// linkAndUpdate links the account of a to the user at her first login, and applies the provider's rules to her.
+func (l *Broker) linkAndUpdate(ctx context.Context, user *state.User, a *ExternalLogin) (*state.User, error) {
+	if user.GetDisabled() {
+		return nil, ErrDisabled
 	}
-	err := l.cfg.Users.LimitStoreRoles(ctx, v, created, findRoles(a.Provider, a.claims), a.Provider)
-	if errors.Is(err, command.Stale) || errors.Is(err, command.NotFound) {
-		return errLoginState
-	}
-	return err
-}
-
-// linkedUser returns the user linked to the provider's subject, or nil.
-func (l *Broker) linkedUser(v *state.View, p *state.IdentityProvider, subject string) (*state.User, error) {
-	id, err := v.UserByPasskey(p.GetTenant(), state.LinkedAccountID(p.GetId(), subject))
-	if id == "" {
+	if err := l.storeLink(ctx, user, a); err != nil {
 		return nil, err
 	}
-	return v.User(p.GetTenant(), id)
+	return l.cfg.Users.UpdateLinked(ctx, l.mapUser(a), user.GetId())
+}
+
+// AccountsOf returns the account of a provider's subject, if it has one. Where format 2 or a SCIM source has linked somebody who had
+// an account from an earlier login, that one comes second.
+func (l *Broker) AccountsOf(v *state.View, p *state.IdentityProvider, subject string) ([]*state.User, error) {
+	return l.accountsOfKey(v, p.GetTenant(), p.GetId(), subject)
+}
+
+func (l *Broker) accountsOfKey(v *state.View, tenant, provider, subject string) (accounts []*state.User, err error) {
+	id, err := v.UserByPasskey(tenant, state.LinkedAccountID(provider, subject))
+	if err != nil {
+		return nil, err
+	}
+	if id != "" {
+		linked, err := v.User(tenant, id)
+		if linked == nil {
+			return nil, err
+		}
+		accounts = append(accounts, linked)
+	}
+
+	created, err := l.cfg.Users.FindProvisioned(v, tenant, provider, subject)
+	if created != nil && created.GetId() != id && created.GetStore() == provider && created.GetStoreUser() == subject {
+		accounts = append(accounts, created)
+	}
+	return accounts, err
 }
 
 // byEmail returns the local user whose username is the external login's verified email address, or nil. It
@@ -160,7 +205,7 @@ func (l *Broker) LinkedSubjects(v *state.View, user *state.User) (subjects []str
 	}
 	links, err := l.LinkedAccounts(v, user)
 	for _, c := range links {
-		if link := c.LinkedAccount(); link.Subject != "" {
+		if link := c.LinkedAccount(); link.Subject != "" && !slices.Contains(subjects, link.Subject) {
 			subjects = append(subjects, link.Subject)
 		}
 	}
@@ -173,7 +218,7 @@ var errProviderAccount = oauth.AccessDenied.With("your account belongs to an ide
 
 // maySignInAt reports whether a link at the provider p may lead to the user.
 func maySignInAt(v *state.View, user *state.User, p *state.IdentityProvider) bool {
-	return !identity.NeedsExternalLogin(v, user) || user.GetScim().GetProvider() == p.GetName()
+	return !identity.NeedsExternalLogin(v, user) || user.GetStore() == p.GetId() || user.GetScim().GetProvider() == p.GetName()
 }
 
 // LinkAccount links an external account to user so they can sign in with it. The user must have requested the
@@ -225,19 +270,35 @@ func (l *Broker) admitAndLink(ctx context.Context, v *state.View, user *state.Us
 		return err
 	}
 
-	created, err := l.cfg.Users.FindProvisioned(v, user.GetTenant(), a.Provider.GetId(), a.externalID)
+	other, err := l.findOtherAccount(v, a.Provider, l.mapUser(a), user.GetKey())
 	if err != nil {
 		return err
 	}
-	if created != nil && !isOnlyNotJoined(created) {
-		return errHasOwnAccount
+	if other == nil {
+		former, _, err := l.findUnderFormerKey(v, a)
+		if err != nil {
+			return err
+		}
+		if former.GetId() != user.GetId() {
+			other = former
+		}
 	}
-	return l.storeLink(ctx, user, a)
+
+	switch {
+	case other == nil:
+		return l.storeLink(ctx, user, a)
+	case other.GetStore() == "" && other.GetScim() == nil:
+		return command.Conflict
+	}
+	return errHasOwnAccount
 }
 
 // newLink returns the credential that stands for a subject at p. The caller fills in its tenant and user.
-func newLink(p *state.IdentityProvider, subject string) (*state.Credential, error) {
-	account, err := json.Marshal(state.LinkedAccount{Provider: p.GetId(), Subject: subject})
+func newLink(p *state.IdentityProvider, subject string, history state.LinkHistory) (*state.Credential, error) {
+	account, err := json.Marshal(struct {
+		state.LinkedAccount
+		state.LinkHistory
+	}{state.LinkedAccount{Provider: p.GetId(), Subject: subject}, history})
 	id := state.LinkedAccountID(p.GetId(), subject)
 	return &state.Credential{Id: id, Kind: state.KindExternal, Name: p.GetName(), Public: account}, err
 }
@@ -248,7 +309,7 @@ func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLog
 		return err
 	}
 
-	link, err := newLink(a.Provider, a.externalID)
+	link, err := newLink(a.Provider, a.externalID, state.LinkHistory{})
 	if err != nil {
 		return err
 	}

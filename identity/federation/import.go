@@ -2,6 +2,7 @@ package federation
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
@@ -9,10 +10,12 @@ import (
 type ImportedLink struct {
 	Provider string `json:"provider"` // the provider's name in the tenant
 	Subject  string `json:"subject"`
+	// Roles are those of the user's roles that the provider has given her at the other server.
+	Roles []string `json:"roles,omitempty"`
 }
 
 // ConvertLink returns the credential for identity.Factors.ImportUser, or a *validation.FieldError. It refuses an account that
-// is linked to a user whose name differs from key, the normalized name of the imported user.
+// belongs to a user whose name differs from key, the normalized name of the imported user.
 func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLink) (*state.Credential, error) {
 	const field = "imported.links"
 	p := v.IdentityProvider(tenant, link.Provider)
@@ -20,12 +23,13 @@ func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLin
 		return nil, validation.Errorf(field, "each link needs the name of an identity provider of this tenant, and a subject of 1 to %d bytes", maxSubject)
 	}
 
-	owner, err := l.linkedUser(v, p, link.Subject)
+	other, err := l.findOtherAccount(v, p, &identity.ExternalUser{ID: link.Subject}, key)
 	if err != nil {
 		return nil, err
 	}
-	if owner != nil && owner.GetKey() != key {
-		return nil, validation.Errorf(field, "that account is connected to another account here; remove it there first")
+	if other != nil {
+		return nil, validation.Errorf(field, "that account is connected to another account here, %s; delete or unlink that first",
+			other.GetUsername())
 	}
-	return newLink(p, link.Subject)
+	return newLink(p, link.Subject, state.LinkHistory{ByAdministrator: true, ImportedRoles: link.Roles})
 }

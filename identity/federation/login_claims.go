@@ -125,13 +125,14 @@ func (l *Logins) dropLostRoles(ctx context.Context, v *state.View, p *state.Iden
 	if p.GetRolesClaim() == "" {
 		return nil
 	}
-	user, err := l.findCreated(v, login)
-	if user == nil {
+	user, err := v.User(login.GetTenant(), login.GetUser())
+	hasRoles, inUserinfo := identity.FindsRolesInUserinfo(user, p.GetId())
+	if !hasRoles {
 		return err
 	}
 
 	roles := findRoles(p, a.claims)
-	switch inUserinfo := user.GetRolesInUserinfo(); {
+	switch {
 	case a.hasRead(inUserinfo) || inUserinfo && roles != nil:
 	case inUserinfo:
 		return a.userinfoErr
@@ -144,7 +145,7 @@ func (l *Logins) dropLostRoles(ctx context.Context, v *state.View, p *state.Iden
 		if err != nil {
 			return err
 		}
-		user, err := l.findCreated(v, login)
+		user, err := v.User(login.GetTenant(), login.GetUser())
 		if user != nil {
 			err = l.cfg.Users.LimitStoreRoles(ctx, v, user, roles, p)
 		}
@@ -152,13 +153,4 @@ func (l *Logins) dropLostRoles(ctx context.Context, v *state.View, p *state.Iden
 			return err
 		}
 	}
-}
-
-// findCreated returns the account that has the roles of a login's subject, or nil. The login may have led to a linked one.
-func (l *Logins) findCreated(v *state.View, login *state.ProviderLogin) (*state.User, error) {
-	account, err := accountOf(v, login)
-	if account == nil {
-		return nil, err
-	}
-	return l.cfg.Users.FindProvisioned(v, login.GetTenant(), login.GetProvider(), account.GetExternalId())
 }

@@ -41,6 +41,7 @@ type discovery struct {
 	EndSession    string   `json:"end_session_endpoint"`
 	Revocation    string   `json:"revocation_endpoint"`
 	Scopes        []string `json:"scopes_supported"`
+	SubjectTypes  []string `json:"subject_types_supported"`
 	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 	SendsIss      bool     `json:"authorization_response_iss_parameter_supported"` // RFC 9207
 	// MutualTLS holds the endpoints for a client with a certificate (RFC 8705 §5).

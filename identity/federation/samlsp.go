@@ -114,10 +114,10 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		return nil, fmt.Errorf("consume an assertion: %w", result.Reject)
 	}
 
-	if a.Subject.Value == "" && p.GetSubjectClaim() == "" {
+	if a.Subject.Value == "" && subjectClaimOf(p) == "sub" {
 		return nil, l.rejectResponse(p, saml.ErrNoSubject)
 	}
-	if a.Subject.Format == saml.NameTransient && p.GetSubjectClaim() == "" {
+	if a.Subject.Format == saml.NameTransient && subjectClaimOf(p) == "sub" {
 		return nil, l.rejectResponse(p, errors.New("its NameID is transient and changes at each login; set it to persistent, or name an attribute in subject_claim"))
 	}
 
@@ -135,6 +135,9 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if a.Subject.Value == "" {
 		out.Subject = out.externalID
 		out.Name = identity.NoNameID
+	}
+	if err := l.preferPermanentID(v, out); err != nil {
+		return nil, err
 	}
 	return l.checkNotSignedOut(ctx, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
 }

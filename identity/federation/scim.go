@@ -15,7 +15,7 @@ import (
 // its accounts. From then on the key is not looked at, so a rename on either side changes nothing.
 
 var (
-	errLeft           = fmt.Errorf("%w: a SCIM source has deactivated or deleted the user with this key or subject", ErrUnknown)
+	errLeft           = fmt.Errorf("%w: a SCIM source has deactivated or deleted the user with this key or subject", ErrDisabled)
 	errNotProvisioned = fmt.Errorf("%w: a SCIM source admits only provisioned people, and has not joined this subject", ErrUnknown)
 	errReplaced       = fmt.Errorf("%w: the user of a SCIM source with this key is linked to an earlier provider, whose subjects may differ", ErrUnknown)
 )
@@ -39,7 +39,7 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 		if err := l.checkAdmitted(ctx, a, sources, user); err != nil {
 			return nil, err
 		}
-		if err := l.storeLink(ctx, user, a); err != nil {
+		if user, err = l.linkAndUpdate(ctx, user, a); err != nil {
 			return nil, err
 		}
 	} else {
@@ -221,13 +221,6 @@ func (l *Broker) isJoined(v *state.View, p *state.IdentityProvider, sources []*s
 	return false, err
 }
 
-// AccountsOf returns the accounts of a provider's subject: the linked one, and then the one that a login created.
-func (l *Broker) AccountsOf(v *state.View, p *state.IdentityProvider, subject string) ([]*state.User, error) {
-	linked, errLinked := l.linkedUser(v, p, subject)
-	created, errCreated := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), subject)
-	return slices.DeleteFunc([]*state.User{linked, created}, func(u *state.User) bool { return u == nil }), errors.Join(errLinked, errCreated)
-}
-
 // SubjectsAt returns the subjects with which a user signs in at the provider with this ID.
 func (l *Broker) SubjectsAt(v *state.View, user *state.User, provider string) (subjects []string, err error) {
 	if user.GetStore() == provider && provider != "" {
@@ -235,7 +228,7 @@ func (l *Broker) SubjectsAt(v *state.View, user *state.User, provider string) (s
 	}
 	links, err := l.LinkedAccounts(v, user)
 	for _, c := range links {
-		if link := c.LinkedAccount(); link.Provider == provider {
+		if link := c.LinkedAccount(); link.Provider == provider && !slices.Contains(subjects, link.Subject) {
 			subjects = append(subjects, link.Subject)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"net/http"
@@ -78,7 +79,8 @@ func (s groupStore) describe(g *state.Group) Object {
 }
 
 func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
-	id, name := rand.Text(), textOf(doc["displayName"])
+	id := rand.Text()
+	name := s.nameFor(textOf(doc["displayName"]), id)
 	if err := s.settle(ctx, name); err != nil {
 		return "", err
 	}
@@ -119,12 +121,18 @@ func (s groupStore) update(ctx context.Context, id string, change edit) error {
 	}
 
 	c := &command.PutScimGroup{Name: old.GetName(), Expect: old.GetGeneration()}
-	if name := textOf(doc["displayName"]); name != old.GetScim().GetDisplayName() && name != old.GetName() {
+	displayName := textOf(doc["displayName"])
+	if name := s.nameFor(displayName, id); displayName != old.GetScim().GetDisplayName() && name != old.GetName() {
 		named, err := s.isNamed(old.GetName())
 		if err != nil {
 			return err
 		}
-		if !named && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
+		if !named && len(old.GetRoles()) > 0 {
+			if named, err = s.View.HasOutsiders(old); err != nil {
+				return err
+			}
+		}
+		if !named { // what an administrator has built on the name must go on working
 			if err := s.settle(ctx, name); err != nil {
 				return err
 			}
@@ -135,6 +143,19 @@ func (s groupStore) update(ctx context.Context, id string, change edit) error {
 		}
 	}
 	return s.write(ctx, id, doc, members, c)
+}
+
+// nameFor returns the name here for the group with this ID and displayName. It gets a number while another of the source's groups
+// has kept that name from before a rename.
+func (s groupStore) nameFor(displayName, id string) string {
+	name := displayName
+	for n := 2; ; n++ {
+		holder := s.View.Group(s.Source.GetTenant(), name).GetScim()
+		if holder.GetSource() != s.Source.GetName() || holder.GetId() == id || holder.GetDisplayName() == displayName {
+			return name
+		}
+		name = fmt.Sprintf("%s (%d)", displayName, n)
+	}
 }
 
 // isNamed reports whether a rule or an application names a group, which need not exist.

@@ -2411,14 +2411,20 @@ type ConsentList struct {
 
 // Credential defines model for Credential.
 type Credential struct {
+	// Confirmed Of a linked account: an administrator has made or confirmed the link
+	Confirmed *bool `json:"confirmed,omitzero"`
+
 	// CreatedAt In seconds since 1970, like `used_at`
 	CreatedAt int64  `json:"created_at"`
 	ID        string `json:"id"`
 	Kind      string `json:"kind"`
 
 	// Name The name that the user chose
-	Name   string `json:"name,omitzero"`
-	UsedAt *int64 `json:"used_at,omitzero"`
+	Name string `json:"name,omitzero"`
+
+	// Subject Of a linked account: her subject at the provider
+	Subject string `json:"subject,omitzero"`
+	UsedAt  *int64 `json:"used_at,omitzero"`
 }
 
 // CredentialList defines model for CredentialList.
@@ -3090,6 +3096,9 @@ type IdentityProvider struct {
 	// TrustEmail Treats the provider's email addresses as verified, even if the provider does not mark them as verified
 	TrustEmail    *bool  `json:"trust_email,omitzero"`
 	UsernameClaim string `json:"username_claim,omitzero"`
+
+	// Warnings After an update with `cut_off_accounts`: what it has done to the accounts
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // IdentityProviderList defines model for IdentityProviderList.
@@ -3143,7 +3152,7 @@ type IdentityProviderMembers struct {
 	// Issuer The exact issuer of the provider's ID tokens, or its entity ID for SAML
 	Issuer string `json:"issuer,omitzero"`
 
-	// KeepAccounts When issuer, kind or subject_claim changes, confirms that the users are the same and keep their accounts
+	// KeepAccounts When issuer, kind or subject_claim changes, says that everybody keeps her subject, and so her account
 	KeepAccounts *bool `json:"keep_accounts,omitzero"`
 
 	// Kind Defaults to oidc
@@ -4003,11 +4012,17 @@ type PlanTokenRate struct {
 
 // Problem defines model for Problem.
 type Problem struct {
+	// Accounts With `cuts_off_accounts`: how many the provider has, up to 50,000
+	Accounts *int `json:"accounts,omitzero"`
+
 	// Code Machine-readable error code
 	Code string `json:"code,omitzero"`
 
 	// Detail One sentence that explains how to fix the error
 	Detail string `json:"detail,omitzero"`
+
+	// DisabledAccounts With `cuts_off_accounts`: how many of those are disabled
+	DisabledAccounts *int `json:"disabled_accounts,omitzero"`
 
 	// Epoch The node's current value. Included when a poll is rejected
 	Epoch *int64 `json:"epoch,omitzero"`
@@ -6377,24 +6392,36 @@ type UsageRefusal struct {
 // User defines model for User.
 type User struct {
 	// Claims Additional claims of the user. Claims that have their own field or that the server sets are not allowed
-	Claims        map[string]any `json:"claims,omitzero"`
-	CreatedAt     int64          `json:"created_at"`
-	Email         string         `json:"email,omitzero"`
-	EmailVerified *bool          `json:"email_verified,omitzero"`
-	Enabled       bool           `json:"enabled"`
-	Entitlements  []string       `json:"entitlements,omitzero"`
-	FamilyName    string         `json:"family_name,omitzero"`
+	Claims    map[string]any `json:"claims,omitzero"`
+	CreatedAt int64          `json:"created_at"`
+
+	// CutOff The provider or directory that has created the account is gone, or has another issuer or subject claim now
+	CutOff        *bool    `json:"cut_off,omitzero"`
+	Email         string   `json:"email,omitzero"`
+	EmailVerified *bool    `json:"email_verified,omitzero"`
+	Enabled       bool     `json:"enabled"`
+	Entitlements  []string `json:"entitlements,omitzero"`
+	FamilyName    string   `json:"family_name,omitzero"`
 
 	// Generation The version number in the ETag
-	Generation  int64    `json:"generation"`
-	GivenName   string   `json:"given_name,omitzero"`
+	Generation int64  `json:"generation"`
+	GivenName  string `json:"given_name,omitzero"`
+
+	// GivenRoles The entries in `roles` that a provider's rule gives. An update must keep them
+	GivenRoles []struct {
+		Provider string `json:"provider"`
+		Role     string `json:"role"`
+	} `json:"given_roles,omitzero"`
 	Groups      []string `json:"groups,omitzero"`
 	HasPassword bool     `json:"has_password"`
 
 	// ID The user's permanent ID, which is the public subject in tokens
 	ID string `json:"id"`
 
-	// LapsedRoles The entries in `roles` that give nothing, because their provider or directory is disabled, or no longer maps them
+	// IdentityProvider The provider that is her only way in, because it has created the account or her SCIM source names it
+	IdentityProvider string `json:"identity_provider,omitzero"`
+
+	// LapsedRoles The entries in `roles` that give nothing, because their provider or directory is disabled, no longer maps them, or has not confirmed her in time
 	LapsedRoles []string `json:"lapsed_roles,omitzero"`
 	Locale      string   `json:"locale,omitzero"`
 
@@ -6411,9 +6438,12 @@ type User struct {
 	PhoneNumberVerified *bool  `json:"phone_number_verified,omitzero"`
 
 	// ProviderRoles The entries in `roles` that come only from an identity provider. They do not grant scopes that start with
-	// `keyraft:`. To assign such a role in Keyraft, remove it from `roles` and add it again.
+	// `keyraft:`. For that, give the role by a group, or by a rule in `role_mapping`.
 	ProviderRoles []string `json:"provider_roles,omitzero"`
-	Roles         []string `json:"roles,omitzero"`
+
+	// ProviderSubject Her subject there, if it has created the account
+	ProviderSubject string   `json:"provider_subject,omitzero"`
+	Roles           []string `json:"roles,omitzero"`
 
 	// SCIMSource The SCIM source that manages the user
 	SCIMSource string `json:"scim_source,omitzero"`
@@ -6452,6 +6482,15 @@ type UserGrantList struct {
 	NextCursor string      `json:"next_cursor,omitzero"`
 }
 
+// UserLink defines model for UserLink.
+type UserLink struct {
+	// Provider The name of an identity provider
+	Provider string `json:"provider"`
+
+	// Subject The value of its subject claim
+	Subject string `json:"subject"`
+}
+
 // UserList defines model for UserList.
 type UserList struct {
 	Items      []User `json:"items"`
@@ -6475,7 +6514,10 @@ type UserProfile struct {
 	Claims map[string]any `json:"claims,omitzero"`
 
 	// CreatedAt Read-only. An update may repeat the value that a GET returns
-	CreatedAt     any      `json:"created_at,omitzero"`
+	CreatedAt any `json:"created_at,omitzero"`
+
+	// CutOff Read-only. An update may repeat the value that a GET returns
+	CutOff        any      `json:"cut_off,omitzero"`
 	Email         string   `json:"email,omitzero"`
 	EmailVerified *bool    `json:"email_verified,omitzero"`
 	Enabled       *bool    `json:"enabled,omitzero"`
@@ -6483,8 +6525,11 @@ type UserProfile struct {
 	FamilyName    string   `json:"family_name,omitzero"`
 
 	// Generation Read-only. An update may repeat the value that a GET returns
-	Generation any      `json:"generation,omitzero"`
-	GivenName  string   `json:"given_name,omitzero"`
+	Generation any    `json:"generation,omitzero"`
+	GivenName  string `json:"given_name,omitzero"`
+
+	// GivenRoles Read-only. An update may repeat the value that a GET returns
+	GivenRoles any      `json:"given_roles,omitzero"`
 	Groups     []string `json:"groups,omitzero"`
 
 	// HasPassword Read-only. An update may repeat the value that a GET returns
@@ -6492,6 +6537,9 @@ type UserProfile struct {
 
 	// ID Read-only. An update may repeat the value that a GET returns
 	ID any `json:"id,omitzero"`
+
+	// IdentityProvider Read-only. An update may repeat the value that a GET returns
+	IdentityProvider any `json:"identity_provider,omitzero"`
 
 	// Imported What a user brings from another server. Accepted only on creation
 	Imported struct {
@@ -6501,7 +6549,10 @@ type UserProfile struct {
 		// Links Accounts at identity providers of the tenant that the user can sign in with
 		Links []struct {
 			Provider string `json:"provider"`
-			Subject  string `json:"subject"`
+
+			// Roles Those of her `roles` that this provider has given, and that its rules can take away
+			Roles   []string `json:"roles,omitzero"`
+			Subject string   `json:"subject"`
 		} `json:"links,omitzero"`
 
 		// TotpSecret The base32 secret of an authenticator app that uses SHA-1, 6 digits and 30 seconds
@@ -6531,8 +6582,11 @@ type UserProfile struct {
 	PhoneNumberVerified *bool  `json:"phone_number_verified,omitzero"`
 
 	// ProviderRoles Read-only. An update may repeat the value that a GET returns
-	ProviderRoles any      `json:"provider_roles,omitzero"`
-	Roles         []string `json:"roles,omitzero"`
+	ProviderRoles any `json:"provider_roles,omitzero"`
+
+	// ProviderSubject Read-only. An update may repeat the value that a GET returns
+	ProviderSubject any      `json:"provider_subject,omitzero"`
+	Roles           []string `json:"roles,omitzero"`
 
 	// SCIMSource Read-only. An update may repeat the value that a GET returns
 	SCIMSource any `json:"scim_source,omitzero"`
@@ -6873,6 +6927,9 @@ type ConfirmOperatorLockout = bool
 
 // Cursor defines model for Cursor.
 type Cursor = string
+
+// CutOffAccounts defines model for CutOffAccounts.
+type CutOffAccounts = bool
 
 // Force defines model for Force.
 type Force = bool
@@ -7343,6 +7400,18 @@ type CreateIdentityProviderParams struct {
 type DeleteIdentityProviderParams struct {
 	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
+}
+
+// PatchIdentityProviderParams defines parameters for PatchIdentityProvider.
+type PatchIdentityProviderParams struct {
+	// CutOffAccounts Confirms an update that may part the provider's users from their accounts. Without it, such an update gets 409 `cuts_off_accounts`
+	CutOffAccounts CutOffAccounts `form:"cut_off_accounts,omitempty" json:"cut_off_accounts,omitzero"`
+}
+
+// ReplaceIdentityProviderParams defines parameters for ReplaceIdentityProvider.
+type ReplaceIdentityProviderParams struct {
+	// CutOffAccounts Confirms an update that may part the provider's users from their accounts. Without it, such an update gets 409 `cuts_off_accounts`
+	CutOffAccounts CutOffAccounts `form:"cut_off_accounts,omitempty" json:"cut_off_accounts,omitzero"`
 }
 
 // ListInitialAccessTokensParams defines parameters for ListInitialAccessTokens.
@@ -8702,16 +8771,22 @@ func GetIdentityProvider(id string) Call[IdentityProvider] {
 }
 
 // PatchIdentityProvider is PATCH /admin/v1/identity-providers/{id}: Update fields of an identity provider (RFC 7396).
-func PatchIdentityProvider(id string, body RegistryPatch) Call[IdentityProvider] {
+func PatchIdentityProvider(id string, params *PatchIdentityProviderParams, body RegistryPatch) Call[IdentityProvider] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "PATCH", Path: "/admin/v1/identity-providers/" + segment0, Body: body}
+	if params != nil {
+		setQuery(&req, "cut_off_accounts", params.CutOffAccounts)
+	}
 	return Call[IdentityProvider]{req}
 }
 
 // ReplaceIdentityProvider is PUT /admin/v1/identity-providers/{id}: Replace an identity provider.
-func ReplaceIdentityProvider(id string, body IdentityProviderMembers) Call[IdentityProvider] {
+func ReplaceIdentityProvider(id string, params *ReplaceIdentityProviderParams, body IdentityProviderMembers) Call[IdentityProvider] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "PUT", Path: "/admin/v1/identity-providers/" + segment0, Body: body}
+	if params != nil {
+		setQuery(&req, "cut_off_accounts", params.CutOffAccounts)
+	}
 	return Call[IdentityProvider]{req}
 }
 
@@ -9873,6 +9948,13 @@ func EndUserGrant(id string, grant string) Call[struct{}] {
 	segment0 := url.PathEscape(id)
 	segment1 := url.PathEscape(grant)
 	req := Request{Method: "DELETE", Path: "/admin/v1/users/" + segment0 + "/grants/" + segment1}
+	return Call[struct{}]{req}
+}
+
+// LinkUser is POST /admin/v1/users/{id}/links: Link a user to a subject of an identity provider, or confirm her link.
+func LinkUser(id string, body UserLink) Call[struct{}] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "POST", Path: "/admin/v1/users/" + segment0 + "/links", Body: body}
 	return Call[struct{}]{req}
 }
 

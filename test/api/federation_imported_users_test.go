@@ -15,7 +15,7 @@ func TestTheLinkOfADisabledImportedUserLetsNobodyIn(t *testing.T) {
 	users := p.Expect(200, "GET", "/admin/v1/users", nil).Body
 
 	page, _ := p.followButton(p.Open(t, authorizePath()), map[string]any{"email": "ada@corp.example", "email_verified": true})
-	assert.Contains(t, page.Text, "you have no account here")
+	assert.Contains(t, page.Text, "your account here is disabled")
 	assert.Equal(t, users, p.Expect(200, "GET", "/admin/v1/users", nil).Body, "the users after the login")
 	assert.Contains(t, p.Expect(200, "GET", "/admin/v1/audit?kind=user", nil).Body, `"kind":"external"`, "the audit log shows the link")
 

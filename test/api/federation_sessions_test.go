@@ -23,6 +23,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -432,7 +433,8 @@ func TestProviderGrantsNoAdminRoleWithoutMapping(t *testing.T) {
 	says("the provider's own group", "openid orders")
 	only("the provider's own group", `["ops"]`)
 
-	p.patchUser("corp/ada", map[string]any{"roles": []string{}})
+	p.patch("users/"+p.userID("corp/ada"), 400, `{"roles":[]}`)
+	p.login(nil) // without the group
 	p.patchUser("corp/ada", map[string]any{"roles": []string{"ops"}})
 	says("a role that an administrator gave", "openid keyraft:admin orders")
 	only("a role that an administrator gave", "null")
@@ -480,11 +482,15 @@ func TestExternalUserCannotTakeAUsedName(t *testing.T) {
 	// Subjects of another issuer are different users.
 	move := func(members string) {
 		t.Helper()
-		p.patch("identity-providers/corp", 200, members)
+		p.patch(cutOffCorp, 200, members)
 	}
 	move(`{"issuer":"https://elsewhere.example"}`)
 	move(`{"issuer":"` + p.URL + `"}`)
 	moved, _ := name("2", "Alice")
+	assert.Equal(t, second, moved, "setting the issuer back")
+	p.storeProvider("corp", func(p *state.IdentityProvider) { p.Issuer = "https://elsewhere.example" })
+	move(`{"issuer":"` + p.URL + `"}`)
+	moved, _ = name("2", "Alice")
 	assert.NotEqual(t, second, moved, "another issuer's subject opens the account")
 	move(`{"subject_claim":"employee","keep_accounts":true}`)
 	move(`{"subject_claim":null,"keep_accounts":true}`)

@@ -505,6 +505,7 @@ func TestAnEventByANewAddressFindsEveryAccountOfItsPerson(t *testing.T) {
 	_, first := f.loginAtCorp(object{"email": "old@corp.example", "email_verified": true})
 	_, bystander := f.loginAtCorp(object{"sub": "eve", "email": "old@corp.example"})
 	f.create("users", object{"username": "new@corp.example", "email": "new@corp.example", "email_verified": true})
+	f.patch(corpProvider, 200, `{"provision":false}`) // so the link takes the place of her first account
 	_, second := f.loginAtCorp(object{"email": "new@corp.example", "email_verified": true})
 	require.NotEqual(t, subjectOf(t, first), subjectOf(t, second))
 	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "email", "email": "new@corp.example"}}))

@@ -66,6 +66,7 @@ func (h *openAPISuite) checkAccount() {
 	h.checkAdmin("DELETE", "users/"+id+"/consents/unknown", nil, 404)
 	h.checkAdmin("GET", "users/nobody/credentials", nil, 404)
 	h.checkCredentials(id)
+	h.checkLinks()
 }
 
 // itemAt returns item i of a list response.
@@ -84,4 +85,18 @@ func (h *openAPISuite) checkCredentials(id string) {
 	one := itemAt(h.checkAdmin("GET", "users/"+id+"/credentials", nil, 200), 0)["id"].(string)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 204)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 404)
+}
+
+// checkLinks covers an administrator's link, and the question that a change of its provider then causes.
+func (h *openAPISuite) checkLinks() {
+	const provider = "identity-providers/linked"
+	h.checkAdmin("POST", "identity-providers", map[string]any{"name": "linked", "issuer": "https://linked.example", "client_id": "x"}, 201)
+	user := "users/" + h.checkAdmin("POST", "users", map[string]any{"username": "linked"}, 201).Field("id")
+	h.checkAdmin("POST", user+"/links", map[string]any{"provider": "none", "subject": "1"}, 400)
+	h.checkAdmin("POST", user+"/links", map[string]any{"provider": "linked", "subject": "1"}, 204)
+	h.checkAdmin("GET", user+"/credentials", nil, 200)
+	h.checkAdmin("PATCH", provider, map[string]any{"issuer": "https://moved.example"}, 409)
+	h.checkAdmin("PATCH", provider+"?cut_off_accounts=true", map[string]any{"issuer": "https://moved.example"}, 200)
+	h.checkAdmin("DELETE", user+"?purge=true", nil, 204)
+	h.checkAdmin("DELETE", provider+"?purge=true", nil, 204)
 }

@@ -213,6 +213,8 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	w.mustSend("POST", admin+"roles", `{"name":"admin"}`)
 	w.mustSend("POST", admin+"apis", `{"name":"keyed","subscription":"open"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"read"}`)
+	w.mustSend("POST", admin+"identity-providers",
+		`{"name":"linked","issuer":"https://`+w.server+`/linked","client_id":"x","clients":["none"]}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"keyraft:apis","roles":["publisher"]}`)
 	w.mustSend("POST", admin+"clients", `{"client_id":"console","scope":"openid keyraft:admin keyraft:read keyraft:apis keyraft:applications"}`)
 	for name, p := range userKinds {

@@ -215,7 +215,7 @@ func waysToEnd() []wayToEnd {
 			w.create("identity-providers", object{"name": "corp", "issuer": w.provider.Server.URL, "client_id": "keyraft", "provision": true})
 		}},
 		{"give the provider other subjects", "provider issuer", func(w *world) {
-			w.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`)
+			w.patch(cutOffCorp, 200, `{"subject_claim":"oid"}`)
 		}},
 		{"disable the issuers", "issuer", func(w *world) { w.each(w.issuers, func(id string) { w.switchOffAndOn("trusted-issuers/" + id) }) }},
 		{"delete the issuers", "issuer", func(w *world) {

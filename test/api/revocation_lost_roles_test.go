@@ -646,30 +646,20 @@ func TestRolesComeFromTheProvidersAccessTokenIfNowhereElse(t *testing.T) {
 	assert.Empty(t, rolesOf(grant))
 }
 
-func TestALoginToALinkedAccountTakesLostRolesFromHerFirstOne(t *testing.T) {
-	t.Parallel()
-	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups", "roles_by_name": true})
-	first, _ := f.loginAtCorp(object{"groups": []string{"developer"}})
-	f.create("users", object{"username": "bob@corp.example", "email": "bob@corp.example", "email_verified": true})
-	for _, groups := range [][]string{{"developer"}, {}} {
-		linked, _ := f.loginAtCorp(object{"email": "bob@corp.example", "email_verified": true, "groups": groups})
-		require.NotEqual(t, subjectOf(t, first), subjectOf(t, linked))
-		roles, _ := f.Expect(200, "GET", "/admin/v1/users/"+subjectOf(t, first), nil).JSON["roles"].([]any)
-		assert.ElementsMatch(t, groups, roles)
-	}
-}
-
-func TestARecheckOfALinkedLoginReachesHerFirstAccount(t *testing.T) {
+func TestARecheckOfALinkedLoginTakesItsRoles(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups", "roles_by_name": true, "recheck_after": 1})
 	claims := object{"email": "bob@corp.example", "email_verified": true, "groups": []string{"developer"}}
 	first, _ := f.loginAtCorp(object{"groups": claims["groups"]})
 	f.create("users", object{"username": "bob@corp.example", "email": "bob@corp.example", "email_verified": true})
+	f.patch(corpProvider, 200, `{"provision":false}`) // her first account is of no more use
 	_, linked := f.loginAtCorp(claims)
+	require.Equal(t, []string{"developer"}, f.heldRoles(subjectOf(t, linked)))
 	user, token := "/admin/v1/users/"+subjectOf(t, first), f.corp.Token("k1", object{"aud": "keyraft"})
 	f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = token })
-	testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(linked) == 200 && f.corp.State().Refreshes > 0 })
-	assert.Empty(t, f.Expect(200, "GET", user, nil).JSON["roles"])
+	testwait.Until(t, "a recheck to take the role", func() bool {
+		return f.refreshStatus(linked) == 200 && len(f.heldRoles(subjectOf(t, linked))) == 0
+	})
 
 	f.corp.Change(func(s *testpeer.ProviderState) {
 		s.Refusal = map[string]string{"error": "invalid_grant", "error_description": "User disabled"}

@@ -270,7 +270,7 @@ func TestUnusualSAMLMessagesAreAccepted(t *testing.T) {
 		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{"e17"}}, {Name: "sub", Values: []string{"ada"}}}
 	}
 	assert.Equal(t, 400, signIn(nameless, nil).Status, "neither a NameID nor subject_claim")
-	s.patch("identity-providers/corp", 200, `{"subject_claim":"employee"}`)
+	s.patch(cutOffCorp, 200, `{"subject_claim":"employee"}`)
 	assert.Equal(t, "corp/e17", nameIn(t, signIn(nameless, nil)).Value, "no NameID, but subject_claim")
 }
 

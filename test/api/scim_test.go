@@ -480,7 +480,7 @@ func TestASourcesUserDoesNotPassToAReplacedProvidersSubject(t *testing.T) {
 		ids[name] = s.addUser(name, `"externalId":"`+name+`"`)
 		assert.Equal(t, ids[name], p.login(object{"sub": name})["sub"])
 	}
-	p.patch("identity-providers/corp", 200, `{"subject_claim":"nick"}`)
+	p.patch(cutOffCorp, 200, `{"subject_claim":"nick"}`)
 	for name := range ids {
 		assert.True(t, p.refuses(object{"sub": "stranger", "nick": name}), name)
 	}
@@ -642,4 +642,26 @@ func (h *openAPISuite) checkSCIM() {
 	}
 
 	h.checkAdmin("DELETE", "scim-sources/hr", nil, 204)
+}
+
+func TestAGroupWithARoleFollowsItsRename(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann, bo := s.addUser("ann"), s.addUser("bo")
+	group := s.addGroup("Sales", ann)
+	s.admin.Expect(201, "POST", "/admin/v1/roles", `{"name":"seller"}`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/groups/Sales", `{"roles":["seller"]}`)
+
+	s.Expect(200, "PUT", group, scimGroup("Sales2026", ann))
+	assert.Equal(t, []any{"Sales2026"}, s.account(ann)["groups"])
+	assert.Equal(t, []any{"seller"}, s.admin.Expect(200, "GET", "/admin/v1/groups/Sales2026", nil).JSON["roles"])
+	s.addGroup("Sales", bo)
+	assert.Nil(t, s.admin.Expect(200, "GET", "/admin/v1/groups/Sales", nil).JSON["roles"])
+
+	// An administrator's own member would lose the role, so the group keeps its name, and the next one gets a number.
+	s.admin.Expect(201, "POST", "/admin/v1/users", `{"username":"cy","groups":["Sales2026"]}`)
+	s.Expect(200, "PUT", group, scimGroup("Sales2027", ann))
+	s.addGroup("Sales2026", bo)
+	assert.Equal(t, []any{"Sales2026"}, s.account(ann)["groups"])
+	assert.Equal(t, []any{"Sales", "Sales2026 (2)"}, s.account(bo)["groups"])
 }

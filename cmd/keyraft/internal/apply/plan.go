@@ -69,6 +69,7 @@ type Step struct {
 	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
 	declinesOwner bool // it creates an application, which would otherwise belong to the administrator's access token
 	discardsDraft bool // it changes an API in a way that discards its developer's draft
+	cutsOff       bool // it changes an identity provider in a way that may part people from their accounts
 	isCopy        bool // its subscription is one that a new version takes over from its predecessor
 
 	result *stored // the object once the step has written it
@@ -511,6 +512,11 @@ func (p *Plan) PassesOverBin() bool {
 // DiscardsDraft reports whether Rehearse has found that the plan discards the draft of an API's developer.
 func (p *Plan) DiscardsDraft() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.discardsDraft })
+}
+
+// CutsOffAccounts reports whether Rehearse has found that the plan may part the users of an identity provider from their accounts.
+func (p *Plan) CutsOffAccounts() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.cutsOff })
 }
 
 // EndsRolesByName reports whether the plan takes roles_by_name from a provider or a trusted issuer, as a file does that lacks the member.

@@ -102,6 +102,11 @@ func (r *rehearsal) try(ctx context.Context, s *Step) error {
 		step.discardsDraft = true
 		err = r.trial.runStep(ctx, step)
 	}
+	if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "cuts_off_accounts" {
+		s.cutsOff = true // the server's warning says so
+		step.cutsOff = true
+		err = r.trial.runStep(ctx, step)
+	}
 
 	refusal, _ := errors.AsType[*Refusal](err)
 	switch {

@@ -133,6 +133,9 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 		if s.discardsDraft {
 			r.Path += "?discard_draft=true"
 		}
+		if s.cutsOff {
+			r.Path += "?cut_off_accounts=true"
+		}
 		if s.kind.name == kindPolicy { // it has no PATCH
 			r.Method = http.MethodPut
 			r.Body = mergePatch(current.members, sent)

@@ -196,6 +196,9 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	if plan.DiscardsDraft() && a.lacksYes() {
 		return errors.New("the plan discards a developer's draft, so nothing was done; confirm or withdraw that, or add --yes")
 	}
+	if plan.CutsOffAccounts() && a.lacksYes() {
+		return errors.New("the plan may cut people off from their accounts, so nothing was done; if that is meant, add --yes")
+	}
 	if plan.EndsRolesByName() && a.lacksYes() {
 		return errors.New("the plan ends roles_by_name, by which users may lose roles, so nothing was done; " +
 			"add 'roles_by_name: true' to the file, or add --yes")

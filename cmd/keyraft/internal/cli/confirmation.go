@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const yesHelp = "ask no questions; a script needs this only to restore, purge or discard a draft, or if callers may lose an API or a secret"
+const yesHelp = "ask no questions; a script needs this only to restore, purge or discard a draft, or if callers may lose an API, a secret or an account"
 
 var errAlwaysNeedsYes = errors.New("this cannot be undone, so nothing was changed; to do it anyway, add --yes")
 

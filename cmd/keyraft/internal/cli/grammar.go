@@ -78,7 +78,11 @@ func protectDashedIDs(root *cobra.Command, words []string) []string {
 		}
 
 		kept = append(kept, word)
-		if f := cmd.Flag(name); isLong && f != nil && f.NoOptDefVal == "" {
+		f := cmd.Flag(name)
+		if !isLong && !plain {
+			f = findShortFlag(cmd, word[1:])
+		}
+		if !plain && f != nil && f.NoOptDefVal == "" {
 			if i++; i == len(words) {
 				return words // the flag lacks its value
 			}
@@ -90,6 +94,21 @@ func protectDashedIDs(root *cobra.Command, words []string) []string {
 		return words
 	}
 	return slices.Concat(kept, []string{"--"}, moved)
+}
+
+// findShortFlag returns the flag in a group of short ones, such as the o of -yo, whose value is the next word. It is nil if there is none.
+func findShortFlag(cmd *cobra.Command, letters string) *pflag.Flag {
+	for i := range len(letters) {
+		letter := letters[i : i+1]
+		f := cmp.Or(cmd.LocalFlags().ShorthandLookup(letter), cmd.InheritedFlags().ShorthandLookup(letter))
+		if f == nil || i == len(letters)-1 {
+			return f
+		}
+		if f.NoOptDefVal == "" { // the rest is its value
+			break
+		}
+	}
+	return nil
 }
 
 // fieldOfFlag returns the JSON field that a flag sets: the one in its help, or else the one of the same name.

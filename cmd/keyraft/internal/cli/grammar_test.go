@@ -288,6 +288,9 @@ func TestAnIDMayBeginWithADash(t *testing.T) {
 	e := startWatchedNode(t).newEnv(t)
 	for _, id := range []string{"-yj0dP9j6J3iRWH3X4wYQA", "--j0dP9j6J3iRWH3X4wYQA"} {
 		e.line(1, "user get "+id).says("no such user")
+		for _, flags := range []string{"-o json", "-yo json", "-ojson", "-y"} {
+			e.line(1, "user disable "+id+" "+flags).says("no such user")
+		}
 		e.line(0, "client create --name "+id)
 		assert.Equal(t, id+"2", e.object("client update --name " + id + "2 " + id + " --enabled")["client_name"])
 		e.line(2, "client delete "+id+"2 --a-long-mistyped-flag").says("unknown flag").wroteNothing()

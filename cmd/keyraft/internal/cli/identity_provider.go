@@ -48,7 +48,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			f.Bool("make-developers", false, "give the role developer to each account that a login creates (make_developers)")
 			f.Bool("make-partners", false, "make each account that a login creates a partner, like one that has signed up (make_partners)")
 			f.Bool("trust-auth-time", false, "treat a login as fresh if the provider sends no authentication time (trust_auth_time)")
-			f.Bool("keep-accounts", false, "keep existing accounts when the issuer or subject claim changes (keep_accounts)")
+			f.Bool("keep-accounts", false, "keep the accounts at a new issuer; only if everybody keeps her subject (keep_accounts)")
 			f.Bool("local-logout", false, "leave users signed in at the provider when they sign out here (local_logout)")
 			f.Bool("enabled", true, "set to false to disable logins through the provider (enabled)")
 			f.String("client-secret-file", "", "file with this server's client secret at the provider (client_secret)")

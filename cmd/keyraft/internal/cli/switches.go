@@ -78,6 +78,11 @@ func (a *api) callConfirming(ctx context.Context, r request) (json.RawMessage, e
 			return nil, err
 		}
 		option = "discard_draft"
+	case code == "cuts_off_accounts" && !r.isOfPlan:
+		if err := a.confirmCutOff(err); err != nil {
+			return nil, err
+		}
+		option = "cut_off_accounts"
 	default:
 		return answer, err
 	}
@@ -99,6 +104,18 @@ func (a *api) confirmDiscarding(r request, refusal error) error {
 	}
 	if a.lacksYes() {
 		return fmt.Errorf("%s; nothing was done, so confirm or withdraw the draft first, or add --yes", consequence)
+	}
+	return new(confirmation).confirm(a.io, consequence)
+}
+
+// confirmCutOff fails unless an update may part people from their accounts, as the node's refusal describes.
+func (a *api) confirmCutOff(refusal error) error {
+	consequence, _, _ := strings.Cut(refusal.Error(), "; ")
+	switch {
+	case a.yes:
+		return nil
+	case a.lacksYes():
+		return fmt.Errorf("%s; nothing was done, so add --yes if that is meant", consequence)
 	}
 	return new(confirmation).confirm(a.io, consequence)
 }

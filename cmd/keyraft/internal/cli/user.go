@@ -21,7 +21,7 @@ func newUserCommand(c console, dial dialer) *cobra.Command {
 		newUserSetPasswordCommand(c, dial), newUserResetPasswordCommand(dial), newUserUnlockCommand(dial),
 		newUserEndLoginsCommand(c, dial), newUserDeleteCommand(c, dial))
 	cmd.AddCommand(newUserParts(c, dial)...)
-	cmd.AddCommand(newUserInviteCommand(dial), newUserVerifyEmailCommand(dial))
+	cmd.AddCommand(newUserLinkCommand(dial), newUserInviteCommand(dial), newUserVerifyEmailCommand(dial))
 	addClientFlags(cmd)
 	return cmd
 }

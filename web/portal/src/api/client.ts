@@ -161,8 +161,14 @@ let review: Review | undefined
 /** onWrite registers a callback that runs before each write, and can stop it by throwing. */
 export const onWrite = (check: Review | undefined) => void (review = check)
 
+/** confirmations has the query parameter that answers each refusal which is a question. */
+const confirmations = new Map([
+  ['discards_draft', 'discard_draft'],
+  ['cuts_off_accounts', 'cut_off_accounts'],
+])
+
 let askToDiscard: ((refusal: Problem) => Promise<void>) | undefined
-/** onDiscard registers a callback that runs before a write discards a developer's draft, and can stop it by throwing. */
+/** onDiscard registers a callback that runs before a write discards a draft or cuts accounts off, and can stop it by throwing. */
 export const onDiscard = (ask: typeof askToDiscard) => void (askToDiscard = ask)
 
 /** unsettled holds the headers of the writes that may have happened, by request. A repeat sends them again, and so happens once. */
@@ -215,9 +221,10 @@ export const call = async <P extends keyof paths, M extends Method>(
     } catch (e) {
       if (isUnknown(e)) unsettled.set(request, headers)
       if (!(e instanceof Problem) || attempt > maxRetries) throw e
-      if (e.code === 'discards_draft' && askToDiscard) {
+      const option = confirmations.get(e.code)
+      if (option && askToDiscard) {
         if (!reads) await askToDiscard(e)
-        query.set('discard_draft', 'true')
+        query.set(option, 'true')
       } else if (e.status === 412 && !reads) {
         unsettled.delete(request)
         if (!o.seen) throw e

@@ -7,6 +7,7 @@ import { Rows } from '../parts/listing'
 import { Hint, Section } from '../parts/parts'
 import { Ref } from '../parts/record'
 import { moment, useText } from '../text/text'
+import { Links } from './user-links'
 
 /** browserOf returns the browser's name from a User-Agent. Most agents name several browsers, so the first match wins. */
 const browserOf = (agent: string) => {
@@ -38,7 +39,7 @@ const Credentials = ({ of: id, title, rows }: { of: string; title: string; rows:
                 subtle
                 label={t('common.delete')}
                 title={t(`users.factor.${c.kind}`)}
-                text={c.kind === 'external' ? t('users.unlink_help', { name: c.name ?? '' }) : (c.name ?? '')}
+                text={c.name ?? ''}
                 act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
                 changes={['users']}
               />
@@ -134,7 +135,7 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
       </Section>
       <Grants of={id} />
       <Credentials of={id} title={t('users.credentials')} rows={credentials.filter((c) => c.kind !== 'external')} />
-      <Credentials of={id} title={t('users.linked')} rows={credentials.filter((c) => c.kind === 'external')} />
+      <Links id={id} links={credentials.filter((c) => c.kind === 'external')} />
       {Boolean(consents.data?.items.length) && (
         <Section title={t('users.consents')}>
           <Rows

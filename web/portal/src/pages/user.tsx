@@ -80,6 +80,7 @@ export const OneUser = ({ id }: { id: string }) => {
   )
   if (!isLoaded(user)) return <Unloaded query={user} title={id} back={back} />
   const u = user.data
+  const typesPassword = !u.identity_provider && !u.cut_off
   const warning = (text: Key) => ({
     title: u.username,
     text: (
@@ -120,6 +121,11 @@ export const OneUser = ({ id }: { id: string }) => {
               {t('users.is_locked', { time: moment(t, u.locked_until) })}
             </Alert>
           )}
+          {u.cut_off && (
+            <Alert color="yellow" role="status">
+              {t('users.is_cut_off')}
+            </Alert>
+          )}
           {u.scim_source && (
             <Alert color="blue" role="note">
               {t('scim.managed', { source: u.scim_source })}
@@ -132,9 +138,12 @@ export const OneUser = ({ id }: { id: string }) => {
         [t('users.email'), u.email],
         [t('tenants.id'), u.id],
         [t('users.roles'), heldRoles(u)],
+        [t('users.given_roles'), u.given_roles?.map((given) => `${given.role} (${given.provider})`).join(', ')],
         [t('users.lapsed_roles'), u.lapsed_roles?.join(', ')],
         [t('users.groups'), refs('groups', u.groups)],
-        [t('kerberos.user_store'), u.user_store && <Ref of="stores" value={u.user_store} />],
+        [t('users.provider'), u.identity_provider && <Ref of="providers" value={u.identity_provider} />],
+        [t('users.provider_subject'), u.provider_subject],
+        [t('kerberos.user_store'), u.user_store && typesPassword && <Ref of="stores" value={u.user_store} />],
         [t('scim.source'), u.scim_source && <Ref of="scim-sources" value={u.scim_source} />],
         [t('common.created'), moment(t, u.created_at)],
       ]}
@@ -143,20 +152,26 @@ export const OneUser = ({ id }: { id: string }) => {
         { id: 'sign-ins', label: 'tab.sign_ins', content: <SignIns id={id} username={u.username} /> },
       ]}
     >
-      <Section title={t('users.password')}>
-        <Stack>
-          <Group gap="xs">
-            <WriteButton variant="light" {...reset.button()}>
-              {t('users.reset')}
-            </WriteButton>
-            <WriteButton variant="default" {...unlock.button()}>
-              {t('users.unlock')}
-            </WriteButton>
-          </Group>
-          <Failure error={unlock.error ?? reset.error} />
-        </Stack>
-      </Section>
-      <UserMail user={u} key={u.email} />
+      {typesPassword && (
+        <>
+          <Section title={t('users.password')}>
+            <Stack>
+              <Group gap="xs">
+                {!u.user_store && (
+                  <WriteButton variant="light" {...reset.button()}>
+                    {t('users.reset')}
+                  </WriteButton>
+                )}
+                <WriteButton variant="default" {...unlock.button()}>
+                  {t('users.unlock')}
+                </WriteButton>
+              </Group>
+              <Failure error={unlock.error ?? reset.error} />
+            </Stack>
+          </Section>
+          <UserMail user={u} key={u.email} />
+        </>
+      )}
       {link && (
         <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />
       )}
@@ -174,6 +189,7 @@ const Profile = ({ id, now }: { id: string; now: components['schemas']['User'] }
     groups: now.groups ?? [],
   }))
   const v = form.values
+  const given = now.given_roles?.map((g) => g.role) ?? []
   const save = useAct(
     (query: Sure) =>
       call('patch', '/admin/v1/users/{id}', {
@@ -204,7 +220,14 @@ const Profile = ({ id, now }: { id: string; now: components['schemas']['User'] }
               <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />
             )}
           </Stack>
-          <ListPicker of="roles" label={t('users.roles')} {...form.pick('roles')} />
+          <ListPicker
+            of="roles"
+            label={t('users.roles')}
+            description={given.length > 0 && t('users.given_roles_help', { names: given.join(', ') })}
+            {...form.pick('roles')}
+            value={v.roles.filter((role) => !given.includes(role))}
+            onChange={(own) => form.set('roles', [...new Set([...own, ...given])])}
+          />
           <ListPicker of="groups" label={t('users.groups')} {...form.pick('groups')} />
         </SimpleGrid>
         <Submit />

@@ -158,6 +158,17 @@ export const LossQuestion = () => {
       }
     })
     onDiscard((refusal) => {
+      if (refusal.code === 'cuts_off_accounts') {
+        const { accounts, disabled_accounts, field } = refusal.members
+        const cause = field === 'subject_claim' || field === 'client_id' ? field : 'issuer'
+        const body = (
+          <Text size="sm">
+            {t(`providers.cut_off.${cause}`)}{' '}
+            {t('providers.cut_off.counts', { all: Number(accounts), disabled: Number(disabled_accounts) })}
+          </Text>
+        )
+        return ask({ title: t('providers.cut_off'), body, label: t('providers.cut_off.save') })
+      }
       const body = <Text size="sm">{t('changes.discards_draft', { settings: String(refusal.members.settings) })}</Text>
       return ask({ title: t('changes.draft_waits'), body, label: t('changes.save_and_discard') })
     })

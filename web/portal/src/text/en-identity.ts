@@ -48,6 +48,28 @@ export const identity = {
   'users.linked': 'Linked accounts',
   'users.unlink_help': 'The user can no longer sign in with {name}. That may be her only way in.',
   'users.factor.external': 'linked account',
+  'users.unlink_joins_again':
+    'This signs the user out, but does not keep her out: her next login with {name} can link her again. To keep her out, disable her.',
+  'users.provider': 'Identity provider',
+  'users.provider_subject': 'Subject at the provider',
+  'users.link': 'Link',
+  'users.link_help': 'A subject that you link takes the place of the one that the user has at that provider.',
+  'users.confirm_link': 'Confirm',
+  'users.confirm_link_help':
+    'Confirm only if this account at {name} is really hers. The provider’s rules can then make her an administrator.',
+  'users.is_cut_off':
+    'The provider or directory of this account is gone, or knows its people by other keys now. You can link the account under Sign-ins.',
+  'users.given_roles': 'Given by her provider',
+  'users.given_roles_help': 'Her provider also gives {names}. Only it, or a change of its rules, can take that away.',
+  'providers.cut_off': 'People may lose their accounts',
+  'providers.cut_off.issuer':
+    'A new issuer inherits no account, and the logins and agents of its users end. If everybody keeps her subject, choose to keep the accounts.',
+  'providers.cut_off.subject_claim':
+    'An account moves at a login that also has the former claim, or by an administrator if that was no permanent ID. Logins and agents end. If you keep the accounts instead, both claims must have the same values.',
+  'providers.cut_off.client_id': 'This provider may give each client other subjects, so that everybody gets a new account.',
+  'providers.cut_off.counts':
+    'Accounts: {all}. Disabled people who could return with a new one: {disabled}. Setting it back brings the accounts back.',
+  'providers.cut_off.save': 'Save anyway',
   'users.lapsed_roles': 'No longer given by her provider',
   'users.factor.totp': 'authenticator',
   'users.factor.passkey': 'passkey',

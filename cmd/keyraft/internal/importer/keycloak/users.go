@@ -375,7 +375,9 @@ func convertOTP(c realmCredential) string {
 func (k *converter) convertLinks(r *importer.Row, u *realmUser) (links []federation.ImportedLink) {
 	for _, link := range u.FederatedIdentities {
 		if k.providers[link.IdentityProvider].IsUsable() {
-			links = append(links, federation.ImportedLink{Provider: link.IdentityProvider, Subject: link.UserID})
+			links = append(links, federation.ImportedLink{
+				Provider: link.IdentityProvider, Subject: link.UserID, Roles: k.findMappedRoles(u, link.IdentityProvider),
+			})
 			continue
 		}
 		r.NoteGap(fmt.Sprintf("the link to %.64s, because the provider was refused or differs here", link.IdentityProvider),
