@@ -33,7 +33,7 @@ func (a *api) checkKeepsAccounts(r *request, old *state.IdentityProvider, in *pr
 	if cut == nil {
 		return err
 	}
-	if !isConfirmed {
+	if isPossible := !cut.Moves || r.view.FollowsPeople(); isPossible && !isConfirmed { // otherwise the gate says what is missing
 		detail := cut.Consequence + "; to go on anyway, use the option " + cutOffParam
 		counts := map[string]any{"accounts": cut.Accounts, "disabled_accounts": cut.Disabled}
 		return httpapi.NewProblemWith(fasthttp.StatusConflict, "cuts_off_accounts", cut.Field, detail, counts)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -20,6 +21,8 @@ func (l *Broker) LinkForAdministrator(ctx context.Context, v *state.View, user *
 		return validation.Errorf("provider", "the tenant has no such identity provider")
 	case subject == "" || len(subject) > maxSubject:
 		return validation.Errorf("subject", "give the value of the provider's subject claim, of 1 to %d bytes", maxSubject)
+	case subject != strings.TrimSpace(subject):
+		return validation.Errorf("subject", "remove the spaces around it")
 	case !v.IsStranded(user) && !maySignInAt(v, user, p):
 		return validation.Errorf("provider", "the account belongs to another provider or realm, which must stay its only way in")
 	}
@@ -50,11 +53,15 @@ func (l *Broker) LinkForAdministrator(ctx context.Context, v *state.View, user *
 		return err
 	}
 
-	// Her former subject may have been somebody else's.
+	// Her former subject may have been somebody else's. Her next login brings the roles of the new one.
+	ctx = command.WithoutKey(ctx)
+	if err := l.keepOnlyRoles(ctx, p, user.GetId(), nil); err != nil {
+		return err
+	}
 	if v, err = l.cfg.View(ctx, state.Linearizable); err != nil {
 		return err
 	}
-	return l.cfg.Users.EndLogins(command.WithoutKey(ctx), v, user.GetTenant(), user.GetId())
+	return l.cfg.Users.EndLogins(ctx, v, user.GetTenant(), user.GetId())
 }
 
 // moveLink gives the user the key subject at p. It replaces her link with the ID preferred, or else any that she has had under p's

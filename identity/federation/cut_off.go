@@ -23,10 +23,13 @@ type CutOff struct {
 // FindCutOff returns what storing next in place of old would do to its accounts, or nil if everybody keeps hers. next must have its ID.
 func (l *Broker) FindCutOff(ctx context.Context, v *state.View, old, next *state.IdentityProvider) (*CutOff, error) {
 	keepsID, keepsClaim := old.GetId() == next.GetId(), subjectClaimOf(old) == subjectClaimOf(next)
-	if old == nil || keepsID && keepsClaim && old.GetClientId() == next.GetClientId() {
+	if cut, err := findLeftBehind(v, old, next); cut != nil || err != nil {
+		return cut, err
+	}
+	if keepsID && keepsClaim && old.GetClientId() == next.GetClientId() {
 		return nil, nil
 	}
-	cut, isMore, err := countAccounts(v, old)
+	cut, isMore, err := countAccounts(v, old.GetTenant(), old.GetId())
 	if err != nil || cut.Accounts == 0 {
 		return nil, err
 	}
@@ -51,7 +54,7 @@ func (l *Broker) FindCutOff(ctx context.Context, v *state.View, old, next *state
 	case !keepsClaim:
 		cut.Field = "subject_claim"
 		cut.Consequence = fmt.Sprintf("unless the new subject_claim has the same values as the former one, keep_accounts %s. "+
-			"Without keep_accounts, they move at their next login", cutsOff)
+			"From feature level 3 on, they move at their next login without keep_accounts", cutsOff)
 	case l.mayBePairwise(ctx, next):
 		cut.Field = "client_id"
 		cut.Consequence = fmt.Sprintf("if the provider gives each client other subjects, a new client_id %s. "+
@@ -59,6 +62,23 @@ func (l *Broker) FindCutOff(ctx context.Context, v *state.View, old, next *state
 	default:
 		return nil, nil
 	}
+	return cut, nil
+}
+
+// findLeftBehind describes the accounts that the provider had with the settings of next, if next keeps another ID than theirs.
+func findLeftBehind(v *state.View, old, next *state.IdentityProvider) (*CutOff, error) {
+	former := IDAfter(old, next)
+	if former == next.GetId() {
+		return nil, nil
+	}
+	cut, _, err := countAccounts(v, old.GetTenant(), former)
+	if err != nil || cut.Accounts == 0 {
+		return nil, err
+	}
+
+	cut.Field = "keep_accounts"
+	cut.Consequence = fmt.Sprintf("the provider has had these settings before. With keep_accounts, its accounts of that time (%d) stay "+
+		"cut off, and %d disabled among them could return with a new one. Leave it out to bring them back", cut.Accounts, cut.Disabled)
 	return cut, nil
 }
 
@@ -71,11 +91,12 @@ func (l *Broker) mayBePairwise(ctx context.Context, p *state.IdentityProvider) b
 	return err != nil || slices.Contains(d.SubjectTypes, "pairwise")
 }
 
-// countAccounts counts the accounts that p has created or that are linked to it. isMore says that it has stopped at maxCounted.
-func countAccounts(v *state.View, p *state.IdentityProvider) (cut *CutOff, isMore bool, err error) {
+// countAccounts counts the accounts that the provider with this ID has created, or that are linked to it. isMore says that it has
+// stopped at maxCounted.
+func countAccounts(v *state.View, tenant, provider string) (cut *CutOff, isMore bool, err error) {
 	cut = new(CutOff)
 	for after := ""; ; {
-		ids, err := v.UsersOfStore(p.GetTenant(), p.GetId(), after, indexPage)
+		ids, err := v.UsersOfStore(tenant, provider, after, indexPage)
 		if err != nil || len(ids) == 0 {
 			return cut, false, err
 		}
@@ -83,7 +104,7 @@ func countAccounts(v *state.View, p *state.IdentityProvider) (cut *CutOff, isMor
 			if cut.Accounts == maxCounted {
 				return cut, true, nil
 			}
-			user, err := v.User(p.GetTenant(), after)
+			user, err := v.User(tenant, after)
 			if err != nil {
 				return nil, false, err
 			}

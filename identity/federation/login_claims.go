@@ -133,19 +133,23 @@ func (l *Logins) dropLostRoles(ctx context.Context, v *state.View, p *state.Iden
 
 	roles := findRoles(p, a.claims)
 	switch {
-	case a.hasRead(inUserinfo) || inUserinfo && roles != nil:
+	case a.hasRead(inUserinfo) || roles != nil:
 	case inUserinfo:
 		return a.userinfoErr
 	default:
 		return nil
 	}
+	return l.keepOnlyRoles(ctx, p, login.GetUser(), roles)
+}
 
+// keepOnlyRoles takes from a user the roles of p that its roles claim does not give. roles may be nil.
+func (l *Broker) keepOnlyRoles(ctx context.Context, p *state.IdentityProvider, userID string, roles json.RawMessage) error {
 	for {
 		v, err := l.cfg.View(ctx, state.Linearizable)
 		if err != nil {
 			return err
 		}
-		user, err := v.User(login.GetTenant(), login.GetUser())
+		user, err := v.User(p.GetTenant(), userID)
 		if user != nil {
 			err = l.cfg.Users.LimitStoreRoles(ctx, v, user, roles, p)
 		}

@@ -37,7 +37,8 @@ func (r *tokenResponse) refusesToken() bool {
 // refusesRequest reports whether a token endpoint knows our client, but does not give it what it has asked for.
 func (r *tokenResponse) refusesRequest() bool {
 	isRefusal := r.status == http.StatusBadRequest || r.status == http.StatusForbidden
-	return isRefusal && r.Error != "" && !slices.Contains(passingErrors, r.Error)
+	isOAuthError := r.Error != "" && r.Error == strings.ToLower(r.Error) // and no proxy's "Forbidden"
+	return isRefusal && isOAuthError && !slices.Contains(passingErrors, r.Error)
 }
 
 func (r *tokenResponse) saysGone() bool {

@@ -109,6 +109,8 @@ func TestANewIssuerNeedsAYesAndCanBeTakenBack(t *testing.T) {
 
 			p.expectCLI(0, "identity-provider", "update", "corp", "--issuer", p.URL+"/", "--yes")
 			assert.Equal(t, true, p.userByID(left)["cut_off"])
+			kept := p.Expect(409, "PATCH", "/admin/v1/"+corpProvider, object{"issuer": p.URL, "keep_accounts": true})
+			assert.Contains(t, kept.Body, "Leave it out to bring them back")
 			p.expectCLI(0, "identity-provider", "update", "corp", "--issuer", p.URL)
 			assert.Equal(t, erin, p.login(object{"sub": "1"})["sub"])
 			assert.Contains(t, p.refusalOf(object{"sub": "2"}), "your account here is disabled")
@@ -270,6 +272,10 @@ func TestOnlyAConfirmedLinkMakesAnAdministrator(t *testing.T) {
 	p.link(204, alice, "1")
 	assert.True(t, mayHave("keyraft:admin") && mayHave("keyraft:apis"))
 	assert.Equal(t, true, p.onlyOneOfAlice("credentials")["confirmed"])
+
+	p.link(400, alice, " intern ")
+	p.link(204, alice, "intern")
+	assert.NotContains(t, p.heldRoles(alice), "admin", "her former subject's role")
 }
 
 func TestAProvidersRolesLapseBesideAPassword(t *testing.T) {
@@ -329,7 +335,9 @@ func TestAccountsWorkAsBeforeAtLevel2(t *testing.T) {
 	}
 	assert.Equal(t, []string{"engineer"}, p.heldRoles(text(p.login(object{"sub": "new", "groups": []string{"eng"}}), "sub")))
 
-	assert.Contains(t, p.Send("PATCH", "/admin/v1/"+cutOffCorp, `{"subject_claim":"oid"}`).Body, "feature level")
+	for _, path := range []string{corpProvider, cutOffCorp} {
+		assert.Contains(t, p.Send("PATCH", "/admin/v1/"+path, `{"subject_claim":"oid"}`).Body, "needs feature level")
+	}
 	assert.Contains(t, p.Send("POST", "/admin/v1/users/"+imported+"/links", `{"provider":"corp","subject":"x"}`).Body, "feature level")
 }
 

@@ -611,6 +611,19 @@ func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
 	}
 }
 
+func TestARecheckWithoutAnIDTokenBelievesAUserinfoThatNamesTheRoles(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups", "roles_by_name": true})
+	_, grant := f.loginAtCorp(object{"groups": []string{"developer"}})
+	user := "/admin/v1/users/" + subjectOf(t, grant)
+	require.Equal(t, []any{"developer"}, f.Expect(200, "GET", user, nil).JSON["roles"])
+
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Userinfo = object{"sub": "bob", "groups": []string{}} })
+	testwait.Until(t, "the loss of the role", func() bool {
+		return f.refreshStatus(grant) == 200 && !strings.Contains(f.Expect(200, "GET", user, nil).Body, "developer")
+	})
+}
+
 func TestRolesComeFromTheProvidersAccessTokenIfNowhereElse(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "realm_access.roles", "roles_by_name": true})

@@ -65,6 +65,7 @@ func TestAnAnswerAboutOurClientOrItsHealthEndsNothing(t *testing.T) {
 		{Status: 400, Code: "temporarily_unavailable"},
 		{Status: 500, Code: "invalid_request"},
 		{Status: 403},
+		{Status: 403, Code: "Forbidden"},
 	} {
 		s := newVendorSite(t, testpeer.Okta, nodeOptions{})
 		g := s.signIn(offline)
