@@ -118,7 +118,9 @@ func (l *Broker) findAccount(ctx context.Context, v *state.View, a *ExternalLogi
 	return user, nil
 }
 
-func (l *Broker) provision(ctx context.Context, v *state.View, p *state.IdentityProvider, person *identity.ExternalUser) (*state.User, error) {
+func (l *Broker) provision(
+	ctx context.Context, v *state.View, p *state.IdentityProvider, person *identity.ExternalUser,
+) (*state.User, error) {
 	user, err := l.cfg.Users.ProvisionUser(ctx, v, person)
 	if errors.Is(err, command.Conflict) {
 		return nil, l.rejectResponse(p, errors.New("too many accounts here have the name that it gives; set username_claim"))
