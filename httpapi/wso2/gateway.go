@@ -181,8 +181,11 @@ func gatewayAPIOf(f wire.API) gatewayAPI {
 }
 
 // fitsWSO2 reports whether WSO2's format can express the features that an API requires. It has operations, but no closed ones.
+// Its gateways serve an open API to every caller, whomever the API names.
 func fitsWSO2(f wire.API) bool {
-	isLacking := func(feature string) bool { return feature != wire.FeatureClosedOperations }
+	isLacking := func(feature string) bool {
+		return feature != wire.FeatureClosedOperations && feature != wire.FeatureOpenTo
+	}
 	return !slices.ContainsFunc(f.Requires, isLacking) && !slices.ContainsFunc(f.Operations, func(o wire.Operation) bool { return o.Closed })
 }
 

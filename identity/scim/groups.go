@@ -131,6 +131,7 @@ func (s groupStore) update(ctx context.Context, id string, change edit) error {
 			if named, err = s.View.HasOutsiders(old); err != nil {
 				return err
 			}
+			named = named || s.View.Group(s.Source.GetTenant(), name) != nil // a refusal would stop the source's updates of its members
 		}
 		if !named { // what an administrator has built on the name must go on working
 			if err := s.settle(ctx, name); err != nil {

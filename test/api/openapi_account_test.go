@@ -4,10 +4,12 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // checkAccount covers the account pages and the related admin calls. It needs the user and client that
@@ -60,6 +62,7 @@ func (h *openAPISuite) checkAccount() {
 	h.checkAdmin("GET", "users/"+id+"/grants", nil, 200)
 	h.checkAdmin("GET", "users/nobody/grants", nil, 404)
 	h.checkAdmin("DELETE", "users/"+id+"/grants/unknown", nil, 404)
+	h.checkAdmin("DELETE", "users/"+id+"/grants/"+h.storeDeviceGrant(id), nil, 204)
 	h.checkAdmin("GET", "users/"+id+"/consents", nil, 200)
 	h.checkAdmin("GET", "users/nobody/consents", nil, 404)
 	h.checkAdmin("DELETE", "users/"+id+"/consents/web", nil, 204)
@@ -67,6 +70,18 @@ func (h *openAPISuite) checkAccount() {
 	h.checkAdmin("GET", "users/nobody/credentials", nil, 404)
 	h.checkCredentials(id)
 	h.checkLinks()
+}
+
+// storeDeviceGrant gives a user a grant without a session at the client web, and returns its ID.
+func (h *openAPISuite) storeDeviceGrant(user string) string {
+	const id = "of-a-device"
+	v := h.node.LocalView()
+	require.NoError(h.t, command.Propose(h.node.Propose).Commit(h.t.Context(), &command.Redeem{
+		Authorization: &state.Authorization{Tenant: "default", ClientId: "web", Subject: user, User: user, Grant: id, Head: v.Head()},
+		Family:        &state.RefreshFamily{Id: id, Hash: make([]byte, 32), Head: v.Head(), ExpiresAt: time.Now().Unix() + 3600},
+		Decided:       &command.Decided{Client: v.Client("default", "web").GetGeneration(), Tenant: v.Tenant("default").GetGeneration()},
+	}))
+	return id
 }
 
 // itemAt returns item i of a list response.

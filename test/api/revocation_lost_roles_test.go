@@ -614,6 +614,7 @@ func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
 func TestARecheckWithoutAnIDTokenBelievesAUserinfoThatNamesTheRoles(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups", "roles_by_name": true})
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Userinfo = object{"sub": "bob"} })
 	_, grant := f.loginAtCorp(object{"groups": []string{"developer"}})
 	user := "/admin/v1/users/" + subjectOf(t, grant)
 	require.Equal(t, []any{"developer"}, f.Expect(200, "GET", user, nil).JSON["roles"])

@@ -60,7 +60,9 @@ var leftOut = map[string]string{
 		replaceIdentityProvider replaceTrustedIssuer deleteRegistration deleteRegistrationDCR wso2Notify wso2DeleteClient
 		wso2RotateSecret wso2ChangeOwner wso2PutKeyManager wso2DeleteKeyManager updateWSO2Application deleteWSO2Application
 		generateWSO2Key mapWSO2Key deleteWSO2Key regenerateWSO2Secret generateWSO2Token createWSO2Subscription deleteWSO2Subscription
-		cleanUpWSO2Key generateWSO2APIKey revokeWSO2APIKey purgeBinEntry purgeDeletedApplication`,
+		cleanUpWSO2Key generateWSO2APIKey revokeWSO2APIKey purgeBinEntry purgeDeletedApplication returnFromProviderByPost`,
+
+	"It ends a user's grant or her logins by the same commands as an action, and test/api checks what it ends": `endUserGrant linkUser`,
 
 	"TestEveryWayToEndAccessOnEveryCredential has it, or the credentials that it gives": `createAgent patchAgent deleteAgent stopAgent
 		resumeAgent startChildAgent stopChildAgent accountAgents authorizeDevice authorizeDeviceAlias decideDevice authorizeBackchannel

@@ -142,6 +142,12 @@ export const forms = {
     return { page: `/tenants/${n}?tab=settings`, edits: `/tenants/${n}`, types: { 'Display name': 'mine' }, stores: { display_name: 'mine' }, theirs: { hosts: [`${n}.example`] } }
   },
   'pages/tenants New': (n) => dialog('/tenants', 'New tenant', '/tenants', { ID: n }),
+  async 'pages/user-links Links'(n) {
+    await provider(n)
+    const { id } = await api('POST', '/users', { username: n })
+    const prepare = async ({ field, window }) => (await field('Identity provider').fill(n), window.getByRole('option', { name: n }).click())
+    return { page: `/users/${id}?tab=sign-ins`, prepare, types: { 'Subject at the provider': n }, presses: 'Link', creates: `/users/${id}/credentials` }
+  },
   'pages/user-stores Edit': (n) => settings('/user-stores', '/user-stores', { name: n.toUpperCase(), enabled: false, type: 'ldap', urls: ['ldaps://dir.example'], user_base: 'dc=example' },
     { trust_email: true }, { types: { 'User base DN': 'dc=mine' }, stores: { user_base: 'dc=mine' }, clash: { user_base: 'dc=theirs' } }),
   'pages/users New': (n) => dialog('/users', 'New user', '/users', { 'User name': n, Password: 'a long phrase of hers' }),
