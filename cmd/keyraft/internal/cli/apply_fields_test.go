@@ -74,6 +74,7 @@ func newFieldBench(t *testing.T) *fieldBench {
 	b.key = encode("PRIVATE KEY", private)
 
 	service, wiki := testpeer.NewService(t, "HTTP/localhost"), testsaml.New(t, "https://wiki.example")
+	b.env["PROVIDER_KEY"] = b.key
 	b.env["KEYTAB"] = base64.StdEncoding.EncodeToString(service.Keytab)
 
 	text, err := os.ReadFile("testdata/apply_fields.yaml")

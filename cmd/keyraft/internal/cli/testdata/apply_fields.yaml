@@ -209,7 +209,9 @@ kinds:
       trusted_realms: {trusted_realms: [OTHER.EXAMPLE]}
   IdentityProvider:
     path: /admin/v1/identity-providers
-    objects: [{name: social, spec: {issuer: "https://127.0.0.1:1", client_id: keyraft, keep_accounts: true}}]
+    objects:
+      - {name: social, spec: {issuer: "https://127.0.0.1:1", client_id: keyraft, keep_accounts: true}}
+      - {name: keyed, spec: {issuer: "https://127.0.0.1:2", client_id: keyraft, private_key: {env: PROVIDER_KEY}, assertion_audience: issuer}}
     fixed: [name, signals.logout_audiences] # only key managers have those
     changes:
       kind: &saml {kind: saml, metadata: $IDP_METADATA, issuer: null, client_id: null, scope: null, keep_accounts: true}
