@@ -145,8 +145,8 @@ export const forms = {
   async 'pages/user-links Links'(n) {
     await provider(n)
     const { id } = await api('POST', '/users', { username: n })
-    const prepare = async ({ field, window }) => (await field('Identity provider').fill(n), window.getByRole('option', { name: n }).click())
-    return { page: `/users/${id}?tab=sign-ins`, prepare, types: { 'Subject at the provider': n }, presses: 'Link', creates: `/users/${id}/credentials` }
+    const types = { 'Identity provider': n, 'Subject at the provider': n }
+    return { page: `/users/${id}?tab=sign-ins`, types, presses: 'Link', creates: `/users/${id}/credentials` }
   },
   'pages/user-stores Edit': (n) => settings('/user-stores', '/user-stores', { name: n.toUpperCase(), enabled: false, type: 'ldap', urls: ['ldaps://dir.example'], user_base: 'dc=example' },
     { trust_email: true }, { types: { 'User base DN': 'dc=mine' }, stores: { user_base: 'dc=mine' }, clash: { user_base: 'dc=theirs' } }),
