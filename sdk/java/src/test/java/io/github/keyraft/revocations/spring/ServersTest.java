@@ -12,8 +12,10 @@ import com.nimbusds.jose.jwk.gen.RSAKeyGenerator;
 import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.ScriptedNode;
 import io.github.keyraft.revocations.Tokens;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.Socket;
+import java.net.SocketException;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -199,7 +201,15 @@ abstract class ServersTest {
     }
 
     String expectStatus(String prefix, Socket socket) throws IOException {
-        String response = new String(socket.getInputStream().readAllBytes(), UTF_8);
+        var received = new ByteArrayOutputStream();
+        try {
+            socket.getInputStream().transferTo(received);
+        } catch (SocketException reset) {
+            // A server that refuses a request before it has read the body ends its answer with a reset.
+            assertTrue(received.size() > 0, reset::toString);
+        }
+
+        String response = received.toString(UTF_8);
         assertTrue(response.startsWith("HTTP/1.1 " + prefix), response);
         return response;
     }
