@@ -76,7 +76,9 @@ type CommitKey struct{}
 // NoteCommit tells the request of ctx, if there is one, that c was accepted or may have been. It leaves out the commands that only
 // prepare a change.
 func NoteCommit(ctx context.Context, c Command) {
-	if hasWritten, ok := ctx.Value(CommitKey{}).(*atomic.Bool); ok && c.Kind() != KindReserveKey && c.Kind() != KindAppendAudit {
+	rotation, _ := c.(*RotateRefresh)
+	prepares := c.Kind() == KindReserveKey || c.Kind() == KindAppendAudit || rotation.GetProvisional()
+	if hasWritten, ok := ctx.Value(CommitKey{}).(*atomic.Bool); ok && !prepares {
 		hasWritten.Store(true)
 	}
 }

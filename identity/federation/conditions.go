@@ -40,8 +40,22 @@ func admitsEverybody(p *state.IdentityProvider) *oauth.SharedIssuer {
 }
 
 // checkConditions returns ErrUnknown unless a login meets its provider's bound_claims. An address must be verified for that.
-func (a *ExternalLogin) checkConditions() error {
-	conditions := a.Provider.GetBoundClaims()
+func (a *ExternalLogin) checkConditions() error { return a.check(a.Provider.GetBoundClaims()) }
+
+// authenticationClaims say how a user has signed in. A refresh need not repeat them (OpenID Connect Core §12.2).
+var authenticationClaims = []string{"acr", "acrs", "amr", "auth_time", "idp", "identity_provider"}
+
+// checkConditions returns ErrUnknown if the answer to a recheck shows that its user no longer meets the bound_claims of p.
+func (a *answer) checkConditions(p *state.IdentityProvider) error {
+	said := &ExternalLogin{Provider: p, claims: a.claims}
+	isUnknown := func(b *state.BoundClaim) bool {
+		isGiven := oauth.FindClaim(a.claims, b.GetName()) != nil && said.mayIdentify(b.GetName())
+		return slices.Contains(authenticationClaims, b.GetName()) || !isGiven && !a.isWhole()
+	}
+	return said.check(slices.DeleteFunc(slices.Clone(p.GetBoundClaims()), isUnknown))
+}
+
+func (a *ExternalLogin) check(conditions []*state.BoundClaim) error {
 	unmet := clients.UnmetClaim(conditions, a.claims)
 	if i := slices.IndexFunc(conditions, func(b *state.BoundClaim) bool { return !a.mayIdentify(b.GetName()) }); i >= 0 {
 		unmet = conditions[i].GetName()

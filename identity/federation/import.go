@@ -31,5 +31,13 @@ func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLin
 		return nil, validation.Errorf(field, "that account is connected to another account here, %s; delete or unlink that first",
 			other.GetUsername())
 	}
+
+	waiting, err := l.FindWaiting(v, p, key)
+	if err != nil {
+		return nil, err
+	}
+	if waiting != nil {
+		return nil, validation.Errorf(field, "the account %s %s", waiting.GetUsername(), WaitingAdvice)
+	}
 	return newLink(p, link.Subject, state.LinkHistory{ByAdministrator: true, ImportedRoles: link.Roles})
 }

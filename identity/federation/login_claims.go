@@ -44,6 +44,8 @@ func (a *answer) hasRead(inUserinfo bool) bool {
 	return a.inToken != nil
 }
 
+func (a *answer) isWhole() bool { return a.hasRead(true) && a.hasRead(false) }
+
 // mapClaims returns the claims of a login after an answer. before may be nil.
 func (l *Broker) mapClaims(a *answer, p *state.IdentityProvider, before *state.LoginClaims) *state.LoginClaims {
 	values := l.mapUser(&ExternalLogin{Provider: p, claims: a.claims}).Claims
@@ -68,7 +70,7 @@ func (l *Broker) mapClaims(a *answer, p *state.IdentityProvider, before *state.L
 }
 
 // followAnswer takes from a login's user the roles that the provider's new tokens no longer give, and returns the login's new
-// claims. With nil, they stay as they are.
+// claims. With nil, they stay as they are. The error is ErrUnknown if she no longer meets bound_claims.
 func (l *Logins) followAnswer(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) (*state.LoginClaims, error) {
@@ -76,12 +78,17 @@ func (l *Logins) followAnswer(
 	if err != nil {
 		return nil, err
 	}
+	if areGroupsWithheld(p, a.claims) {
+		return nil, errWithheldGroups
+	}
 	if err := l.dropLostRoles(ctx, v, p, login, a); err != nil {
 		return nil, err
 	}
+	if err := a.checkConditions(p); err != nil {
+		return nil, err
+	}
 
-	isWhole := a.hasRead(true) && a.hasRead(false)
-	if login.GetClaims() == nil && !isWhole { // nothing tells where the account has got the rest
+	if login.GetClaims() == nil && !a.isWhole() { // nothing tells where the account has got the rest
 		return nil, nil //nolint:nilnil // as it says
 	}
 	return l.mapClaims(a, p, login.GetClaims()), nil
@@ -93,7 +100,7 @@ func (l *Logins) readAnswer(
 ) (*answer, error) {
 	a := &answer{claims: map[string]json.RawMessage{}}
 	a.claims["sub"], _ = json.Marshal(login.GetSubject()) // a string always encodes
-	if p.GetRolesClaim() == "" && len(p.GetClaimMapping()) == 0 {
+	if p.GetRolesClaim() == "" && len(p.GetClaimMapping()) == 0 && len(p.GetBoundClaims()) == 0 {
 		return a, nil
 	}
 
@@ -110,10 +117,12 @@ func (l *Logins) readAnswer(
 	}
 
 	said := &ExternalLogin{Provider: p, claims: a.claims}
-	isMissing := func(m *state.ClaimMapping) bool { // the proof of an address may be in userinfo alone
-		return oauth.FindClaim(a.claims, m.GetRemote()) == nil || !said.mayIdentify(m.GetRemote())
+	isMissing := func(name string) bool { // the proof of an address may be in userinfo alone
+		return oauth.FindClaim(a.claims, name) == nil || !said.mayIdentify(name)
 	}
-	if slices.ContainsFunc(p.GetClaimMapping(), isMissing) || p.GetRolesClaim() != "" && findRoles(p, a.claims) == nil {
+	lacksMapped := slices.ContainsFunc(p.GetClaimMapping(), func(m *state.ClaimMapping) bool { return isMissing(m.GetRemote()) })
+	lacksBound := slices.ContainsFunc(p.GetBoundClaims(), func(b *state.BoundClaim) bool { return isMissing(b.GetName()) })
+	if lacksMapped || lacksBound || p.GetRolesClaim() != "" && findRoles(p, a.claims) == nil {
 		a.userinfoErr = l.mergeUserinfo(ctx, p, d, got.Access, a.claims)
 		mergeAccessTokenRoles(p, got.Access, a.claims)
 	}

@@ -86,7 +86,7 @@ func (l *Logins) recheckOwner(
 		return errNotAsked
 	}
 
-	err := l.awaitAnswer(ctx, p, login, askTimeout+storeTimeout)
+	err := l.awaitAnswer(ctx, p, login, recheckTime)
 	if errors.Is(err, oauth.InvalidGrant) {
 		return nil
 	}

@@ -18,10 +18,13 @@ import (
 // refresh token, and a late refusal still counts.
 
 const (
-	// askTimeout limits the request to a provider, and storeTimeout the write of its answer. Together they are shorter
-	// than a claim.
-	askTimeout   = 8 * time.Second
-	storeTimeout = 15 * time.Second
+	// answerTimeout limits the wait for the provider's tokens. If it has replaced the refresh token, a later answer costs the login,
+	// so this is nearly as long as a claim.
+	answerTimeout = 25 * time.Second
+	askTimeout    = 8 * time.Second  // for the steps before and after that
+	storeTimeout  = 15 * time.Second // for the write of the outcome
+	recheckTime   = 2*askTimeout + answerTimeout + storeTimeout
+
 	claimPause   = 50 * time.Millisecond
 
 	maxRechecks = 64 // of one provider at a time
@@ -49,7 +52,7 @@ func (b *background) start(work func(context.Context)) {
 		b.ctx, b.cancel = context.WithCancel(context.Background())
 	}
 
-	ctx, cancel := context.WithTimeout(b.ctx, 2*askTimeout+storeTimeout)
+	ctx, cancel := context.WithTimeout(b.ctx, recheckTime)
 	b.running.Go(func() {
 		defer cancel()
 		work(ctx)
@@ -162,10 +165,10 @@ func (l *Logins) askProvider(
 	}
 
 	var got *tokenResponse
-	brief, cancel := context.WithTimeout(ctx, askTimeout)
+	wait, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	if err == nil {
-		got, err = l.requestTokens(brief, v, p, d, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {string(token)}})
+		got, err = l.requestTokens(wait, v, p, d, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {string(token)}})
 	}
 
 	outcome := nextStep(login, 1)
@@ -175,7 +178,12 @@ func (l *Logins) askProvider(
 	case got.status == http.StatusOK && got.Access != "":
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
 		if outcome.Renewed = err == nil; err == nil {
+			brief, cancel := context.WithTimeout(ctx, askTimeout)
+			defer cancel()
 			outcome.Claims, err = l.followAnswer(brief, v, p, d, login, got)
+		}
+		if errors.Is(err, ErrUnknown) {
+			return l.endUnadmitted(ctx, login)
 		}
 		outcome.Confirm = err == nil
 		outcome.RefreshUntil = got.refreshUntil(l.nowSeconds(v))

@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -15,7 +16,10 @@ import (
 // A provider's refusal ends a login, in whatever words. The words only decide whether its user is also disabled, until the
 // provider confirms her again.
 
-var errRefused = errLoginEnded.Because("the provider has refused its refresh token")
+var (
+	errRefused    = errLoginEnded.Because("the provider has refused its refresh token")
+	errUnadmitted = errLoginEnded.Because("the user no longer meets the provider's bound_claims")
+)
 
 // goneMarks are the parts of an error_description, in lower case, by which Keycloak, Entra ID, Google and Auth0 say
 // that an account is disabled or deleted.
@@ -77,6 +81,17 @@ func (l *Logins) settleRefused(
 		return err
 	}
 	return errRefused
+}
+
+// endUnadmitted ends a claimed login whose user no longer meets bound_claims, as if the provider had refused it.
+func (l *Logins) endUnadmitted(ctx context.Context, login *state.ProviderLogin) error {
+	err := insist(ctx, func() error {
+		if err := l.endFirstLogin(ctx, login); err != nil {
+			return err
+		}
+		return l.endLogin(ctx, login, true, restingSessions)
+	})
+	return cmp.Or[error](err, errUnadmitted)
 }
 
 // disableIfGone disables the user of a login if the refusal is about her, and reports whether she is disabled by now.

@@ -18,9 +18,18 @@ const (
 var errWithheldGroups = errors.New("the user is in too many groups, so it has sent a link in their place, as Entra ID does above 200 " +
 	"(150 with SAML); there, limit the groups claim to \"Groups assigned to the application\", or use app roles")
 
-// checkGroupsSent refuses a login that lacks a claim on which roles or admission depend, if the provider says that it has left that
-// claim out (OpenID Connect Core §5.6.2). Otherwise the user would lose all her roles, and nobody would learn why.
+// checkGroupsSent refuses a login whose groups are withheld. Otherwise the user would lose all her roles, and nobody would learn why.
 func (l *Broker) checkGroupsSent(p *state.IdentityProvider, claims map[string]json.RawMessage) error {
+	if !areGroupsWithheld(p, claims) {
+		return nil
+	}
+	l.reportFailure(p, errWithheldGroups)
+	return oauth.AccessDenied.Withf("the provider's response is not accepted: %v", errWithheldGroups).ShownAs("refusal.provider_groups")
+}
+
+// areGroupsWithheld reports whether the provider says that it has left out a claim on which roles or admission depend (OpenID Connect
+// Core §5.6.2).
+func areGroupsWithheld(p *state.IdentityProvider, claims map[string]json.RawMessage) bool {
 	var elsewhere map[string]json.RawMessage
 	_ = json.Unmarshal(claims["_claim_names"], &elsewhere) // most tokens have none
 	isWithheld := func(name string) bool {
@@ -30,10 +39,5 @@ func (l *Broker) checkGroupsSent(p *state.IdentityProvider, claims map[string]js
 
 	givesRoles := len(p.GetRoleMapping()) > 0 || p.GivesRolesByName()
 	decidesAdmission := slices.ContainsFunc(p.GetBoundClaims(), func(b *state.BoundClaim) bool { return isWithheld(b.GetName()) })
-	if !decidesAdmission && (!givesRoles || !isWithheld(p.GetRolesClaim())) {
-		return nil
-	}
-
-	l.reportFailure(p, errWithheldGroups)
-	return oauth.AccessDenied.Withf("the provider's response is not accepted: %v", errWithheldGroups).ShownAs("refusal.provider_groups")
+	return decidesAdmission || givesRoles && isWithheld(p.GetRolesClaim())
 }

@@ -3,12 +3,14 @@ package scim
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/federation"
 )
 
 // This file joins a source's users with the accounts that existed before them. Package federation does it for a login that
@@ -48,7 +50,7 @@ func (s userStore) findByKey(userName, externalID string) ([]*state.User, error)
 	return s.cfg.Broker.AccountsOf(s.View, p, subject)
 }
 
-// findAdoptable returns the account that a new user of the source already has, or nil.
+// findAdoptable returns the account that a new user of the source already has, or nil. It fails while that cannot be told.
 func (s userStore) findAdoptable(doc Object) (*state.User, error) {
 	name := textOf(doc["userName"])
 	accounts, err := s.findByKey(name, textOf(doc["externalId"]))
@@ -61,6 +63,14 @@ func (s userStore) findAdoptable(doc Object) (*state.User, error) {
 		if u.GetScim() == nil {
 			return u, err
 		}
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	waiting, err := s.cfg.Broker.FindWaiting(s.View, s.provider(), name, primaryOf(doc["emails"]))
+	if waiting != nil {
+		return nil, uniqueness.Withf("the account %s %s", waiting.GetUsername(), federation.WaitingAdvice).WithStatus(http.StatusConflict)
 	}
 	return nil, err
 }

@@ -20,6 +20,8 @@ type onePerson struct {
 	account, scimID string // "" until she has one
 	isSelfLinked    bool
 	isWaiting       bool // the source has created her account, and she has not signed in yet
+	isCreated       bool // by a login
+	mustMove        bool // her account waits for the login that gives it her new key
 }
 
 // keysOfOnePerson are her values of the two subject claims. Her neighbour has them the other way round.
@@ -38,18 +40,28 @@ func (o *onePerson) reach(id string) {
 }
 
 func (o *onePerson) signIn() {
+	o.isCreated = o.isCreated || o.account == ""
 	o.reach(text(o.login(o.claims("eng", "approvers", "ops")), "sub"))
-	o.isWaiting = false
+	o.isWaiting, o.mustMove = false, false
 }
 
 func (o *onePerson) provision() {
+	if o.mustMove {
+		refused := o.source.Expect(409, "POST", "/Users", scimUser("erin", `"externalId":"k2"`))
+		require.Contains(o.t, refused.Body, "keyraft user link")
+		return
+	}
 	o.isWaiting = o.account == ""
 	o.scimID = o.source.addUser("erin", `"externalId":"`+keysOfOnePerson[o.claim]+`"`)
 	o.reach(o.scimID)
 }
 
 func (o *onePerson) importUser() {
-	created := o.Send("POST", "/admin/v1/users", object{"username": "imported", "roles": []string{"approver"}, "imported": object{
+	name := "imported"
+	if o.mustMove {
+		name = "erin"
+	}
+	created := o.Send("POST", "/admin/v1/users", object{"username": name, "roles": []string{"approver"}, "imported": object{
 		"links": []object{{"provider": "corp", "subject": keysOfOnePerson[o.claim], "roles": []string{"approver"}}},
 	}})
 	if created.Status != 400 || o.account == "" {
@@ -68,16 +80,26 @@ func (o *onePerson) linkHerself() {
 	}
 }
 
-// changeKey lets the source follow, as its administrator must. Nothing but a login can tell that her two values belong together, so
-// she signs in if she has an account.
+// changeKey lets the source follow, as its administrator must. Only a login, or the name that it has given her account, can tell
+// that her two values belong together, so she signs in if she has another kind of account.
 func (o *onePerson) changeKey() {
 	o.claim = "oid"
 	o.patch(cutOffCorp, 200, `{"subject_claim":"oid"}`)
 	if o.isWaiting {
 		o.source.change(200, "/Users/"+o.scimID, `{"op":"replace","path":"externalId","value":"k2"}`)
 	}
-	if o.account != "" {
+	if o.mustMove = o.isCreated && o.scimID == ""; o.account != "" && !o.mustMove {
 		o.signIn()
+	}
+}
+
+func TestAnAccountThatWaitsForItsNewKeyGetsNoTwin(t *testing.T) {
+	t.Parallel()
+	o := &onePerson{claim: "sub"}
+	o.source, o.fakeProvider = startSCIMWithProvider(t)
+	o.addRoleRules()
+	for _, step := range []func(){o.signIn, o.changeKey, o.provision, o.importUser, o.signIn, o.provision, o.checkOutcome} {
+		step()
 	}
 }
 

@@ -1,0 +1,57 @@
+package logins
+
+import (
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+)
+
+func TestARecheckEndsALoginThatNoLongerMeetsBoundClaims(t *testing.T) {
+	t.Parallel()
+	for name, leave := range map[string]func(*testpeer.VendorUser){
+		"another value": func(u *testpeer.VendorUser) { u.Userinfo = object{"unit": "alumni"} },
+		"no value":      func(u *testpeer.VendorUser) { u.Userinfo = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newVendorSite(t, testpeer.Okta, nodeOptions{})
+			s.patch("identity-providers/corp", object{"bound_claims": object{"unit": []string{"staff"}, "acr": []string{"strong"}}})
+			s.changeAda(func(u *testpeer.VendorUser) { u.Userinfo = object{"unit": "staff", "acr": "strong"} })
+			g := s.signIn(offline)
+
+			s.changeAda(func(u *testpeer.VendorUser) { u.Userinfo = object{"unit": "staff"} })
+			s.clock.pass(recheckAfter)
+			require.Equal(t, 200, g.refresh(), "how she has signed in need not be repeated")
+
+			s.changeAda(leave)
+			s.clock.pass(recheckAfter)
+			assert.Equal(t, 400, g.refresh())
+			assert.False(t, g.isActive())
+			assert.True(t, s.isEnabled(g.user()))
+		})
+	}
+}
+
+func TestARecheckWithoutTheGroupsConfirmsNothingAndKeepsTheRoles(t *testing.T) {
+	t.Parallel()
+	s := newVendorSite(t, testpeer.Entra, nodeOptions{})
+	g := s.signIn(offline)
+	s.changeAda(func(u *testpeer.VendorUser) {
+		u.Groups = nil
+		u.Claims = object{"_claim_names": object{"groups": "src1"}}
+	})
+
+	s.clock.pass(recheckAfter)
+	require.Equal(t, 200, g.refresh())
+	assert.True(t, g.mayApprove())
+	assert.Equal(t, 5*time.Minute, g.lifetime())
+
+	s.clock.pass(maxUnconfirmed)
+	form := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {g.tokens.Field("refresh_token")}}
+	assert.Equal(t, "temporarily_unavailable", s.clients["web"].Expect(503, "POST", "/oauth2/token", form).Field("error"))
+}
