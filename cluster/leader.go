@@ -211,6 +211,25 @@ func (n *Node) leaderJobs() []Job {
 // expireRows is the maximum number of rows that one Expire command removes.
 const expireRows = 2048
 
+// buildExpire returns the command that removes the next rows that have expired by now.
+func (l *leader) buildExpire(now int64) (*command.Expire, error) {
+	v, c := l.fsm.View(), &command.Expire{UpTo: now, Limit: expireRows}
+	if !v.KeepsRoutesClosed() || l.cfg.FreedRoutes == nil {
+		return c, nil
+	}
+
+	due, err := v.DueRoutes(now, expireRows)
+	if err != nil {
+		return nil, err
+	}
+	freed, err := l.cfg.FreedRoutes(v, due)
+	c.KeepsRoutes = true
+	for _, e := range freed {
+		c.FreedRoutes = append(c.FreedRoutes, e.Row())
+	}
+	return c, err
+}
+
 // expireJob removes expired rows. It writes nothing if no row has expired.
 func (l *leader) expireJob(ctx context.Context) error {
 	for {
@@ -219,7 +238,11 @@ func (l *leader) expireJob(ctx context.Context) error {
 		if err != nil || !found || due > uint64(now)/60_000 {
 			return err
 		}
-		r, err := l.writer.propose(ctx, &command.Expire{UpTo: now, Limit: expireRows})
+		c, err := l.buildExpire(now)
+		if err != nil {
+			return err
+		}
+		r, err := l.writer.propose(ctx, c)
 		if err != nil {
 			return err
 		}

@@ -100,12 +100,14 @@ type Config struct {
 	Reserve    space.Reserve // needs Disk
 	ScrubEvery time.Duration // how often all stored data is verified; 0: 12 h
 	Jobs       []Job
-	Topics     map[string]Topic
-	Version    string
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer // nil: metrics are not exported
-	Fatal      func(error)           // called when the node must stop at once; should exit the process
-	Removed    func()                // called once when this node has applied its own removal
+	// FreedRoutes returns those of the deleted APIs that may expire, since they keep no request from another API. If it is nil, all may.
+	FreedRoutes func(v *state.View, due []*state.BinEntry) ([]*state.BinEntry, error)
+	Topics      map[string]Topic
+	Version     string
+	Logger      *slog.Logger
+	Registerer  prometheus.Registerer // nil: metrics are not exported
+	Fatal       func(error)           // called when the node must stop at once; should exit the process
+	Removed     func()                // called once when this node has applied its own removal
 	// AuditJoin, if set, wraps the command that admits a node in its audit row. from is the address of the request.
 	AuditJoin func(join *command.Join, from string) (command.Command, error)
 	// Tracer, if set, continues the traces of other nodes.

@@ -160,6 +160,10 @@ func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, t
 	}
 	now := max(a.now().Unix(), v.Clock()/1000)
 	if x.introspected == nil || x.expires <= now || x.introspected.NotBefore > now+assertionSkew {
+		if v.HasTrustedIssuer(tenant, issuer) {
+			return code.Withf("it is not active at its key manager, or was revoked; its issuer is also the key manager %s, "+
+				"which is asked about each JWT unless it has self_validate_jwt", m.GetName())
+		}
 		return code.With("it is not active at its key manager, or was revoked; get a new token from its issuer")
 	}
 	return nil

@@ -120,6 +120,7 @@ func (s *Services) fork(
 	deps := forked.AdminDeps(operations, origins)
 	deps.Gateways.Receipt = confirmNothing
 	deps.DryRuns.IsInFork = true
+	deps.DryRuns.ForkWrites = &node.writes
 	adminRoutes, err := adminapi.Routes(deps)
 	if err != nil {
 		return nil, errors.Join(err, node.snapshot.Close())

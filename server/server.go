@@ -24,6 +24,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/backup"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -292,7 +293,8 @@ func (s *Server) startNode(ctx context.Context) error {
 		LeaderRegions: s.cfg.LeaderRegions, DeadVoterTimeout: s.cfg.Raft.DeadVoterTimeout, Fence: s.checkFence, Claimed: s.noteClaim,
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
-		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
+		FreedRoutes: accesschange.ListFreed,
+		Jobs:        s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
 		Logger: s.log, Registerer: s.reg, Tracer: s.tracer, Disk: diskSpace, AuditJoin: audit.WrapJoin,
 		Now: s.cfg.Now, Reserve: reserveOf(s.cfg.Storage), ScrubEvery: s.cfg.Storage.ScrubInterval,
 		Fatal: func(err error) {

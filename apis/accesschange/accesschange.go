@@ -1,5 +1,5 @@
 // Package accesschange finds the applications and clients that lose or gain an API by a series of writes (ADR 42), and
-// lists those that may call it now.
+// which of their effects need a yes. It also lists those that may call an API now.
 //
 // It asks package policy and the gateways' rules about the state before and after them. It knows what a caller could do, and not
 // what it does, so where the effect of a setting cannot be worked out, it lists all who may be hit. Users are left out: a client
@@ -65,9 +65,12 @@ type Report struct {
 	ClearedDefaults List `json:"cleared_defaults,omitzero"`
 	// CannotMove lists the callers of an API that is being deprecated whom its newest version would refuse.
 	CannotMove List `json:"cannot_move,omitzero"`
-	// NeedsConfirmation is true if somebody may lose an API, other than by a block or because something is disabled.
-	NeedsConfirmation bool `json:"needs_confirmation"`
-	Incomplete        bool `json:"incomplete"` // there were too many callers to compare them all
+	// Confirmations lists all that needs a yes. The command line and the portal ask if, and only if, it has an entry.
+	Confirmations     []Confirmation `json:"confirmations"`
+	NeedsConfirmation bool           `json:"needs_confirmation"`
+	Incomplete        bool           `json:"incomplete"` // there were too many callers to compare them all
+
+	confirmed map[string]int // entries by reason
 }
 
 // List counts pairs of a caller and an API, and has the first of those that the reader may see.
@@ -97,6 +100,8 @@ type change struct {
 	OtherAPI  string `json:"other_api,omitempty"` // with pathTaken, and in Report.CannotMove
 	Setting   string `json:"setting,omitempty"`   // the first of those that may hit the caller
 	KeyType   string `json:"key_type,omitempty"`  // if the caller has keys of both types, and only those of one lose
+
+	isUnlikely bool // such a change usually refuses no call, or it leaves enough time to move
 }
 
 // Reader is who gets the report. Unless she is an administrator, she sees only the subscribers of her own APIs, and the
@@ -110,29 +115,36 @@ type Reader struct {
 // Find compares the states before and after the writes. It reads only the subscribers of the APIs concerned, unless one of these
 // is open, or is the first or last to have an audience that other records name. It fails if the store cannot be read, or when ctx ends.
 func Find(ctx context.Context, before, after *state.View, writes *Writes, reader Reader, now time.Time) (*Report, error) {
-	report := &Report{Loses: List{Items: []Entry{}}, Gains: List{Items: []Entry{}}}
+	report := &Report{
+		Loses: List{Items: []Entry{}}, Gains: List{Items: []Entry{}}, Confirmations: []Confirmation{}, confirmed: map[string]int{},
+	}
 	written, budget := writes.byTenant(before, after), maxComparisons
 	if !reader.IsAdmin {
 		budget = maxComparisonsForDeveloper
 	}
+
 	for _, tenant := range slices.Sorted(maps.Keys(written)) {
 		x := &comparison{
 			ctx: ctx, tenant: tenant, reader: reader, report: report, budget: &budget,
 			before: newSide(before, tenant, now.Unix()), after: newSide(after, tenant, now.Unix()),
 			questions: map[string]*question{}, callers: map[string][]caller{}, lostReaches: map[state.ClientRef]lostReach{},
+			grantees: map[string]bool{}, tokenHolders: map[string]bool{},
 		}
 		if x.after.tenant == nil {
 			continue
 		}
-		switch err := x.run(written[tenant]); {
-		case errors.Is(err, errTooMany):
-			report.Incomplete = true
-			report.NeedsConfirmation = report.NeedsConfirmation || report.Loses.Count == 0
-			return report, nil
-		case err != nil:
+		if err := x.run(written[tenant]); err != nil {
 			return nil, err
 		}
 	}
+
+	for _, c := range writes.listConfirmations() {
+		if c.Tenant == reader.Tenant {
+			c.Tenant = ""
+		}
+		report.confirm(c)
+	}
+	report.describeConfirmations()
 	return report, nil
 }
 
@@ -146,8 +158,11 @@ type comparison struct {
 	report        *Report
 	budget        *int
 	before, after *side
-	managerRisks  map[uint64]string
+	managerRisks  map[uint64]*change
 	lostReaches   map[state.ClientRef]lostReach
+	asksNothing   bool            // see onlyDecides
+	grantees      map[string]bool // see noteGrantee
+	tokenHolders  map[string]bool // see noteTokenHolder
 
 	questions map[string]*question // by API
 	callers   map[string][]caller  // by holder
@@ -157,10 +172,29 @@ type comparison struct {
 	apis      []*state.API         // all that exist before the writes; nil until they are needed
 }
 
-func (x *comparison) run(written []subject) error {
+func (x *comparison) run(written []subject) (err error) {
+	if x.asksNothing, err = x.onlyDecides(written); err != nil {
+		return err
+	}
+
+	if !x.report.Incomplete {
+		err = x.compareCallers(written)
+	}
+	if errors.Is(err, errTooMany) || x.report.Incomplete {
+		x.report.Incomplete = true
+		if !x.asksNothing {
+			x.report.confirm(Confirmation{Reason: tooManyCallers})
+		}
+	} else if err != nil {
+		return err
+	}
+	return x.confirmRecords(written)
+}
+
+func (x *comparison) compareCallers(written []subject) error {
 	x.managerRisks = findManagerRisks(x.before, x.after)
 	for _, s := range written {
-		if err := x.ask(s); err != nil {
+		if err := errors.Join(x.noteGrantee(s), x.ask(s)); err != nil {
 			return err
 		}
 	}
@@ -204,7 +238,8 @@ func (x *comparison) compareAPI(name string, q *question) error {
 	if !q.isWhole {
 		return nil
 	}
-	x.add(&x.report.Loses, pair, anonymous, pair.findAnonymousLoss())
+	x.addLoss(pair, anonymous, pair.findAnonymousLoss())
+	x.confirmOpenedRules(pair)
 	return x.addClearedDefaults(pair)
 }
 
@@ -248,13 +283,15 @@ func (x *comparison) compareHolder(pair *apiPair, holder string) error {
 		return err
 	}
 
-	var lost, gained *change
+	var lost, gained, opened *change
+	isGranted := x.isGranted(pair.name, holder)
 	had, loses := map[string]bool{}, map[string]bool{} // by key type
 	for _, c := range callers {
 		result, err := pair.compare(c)
 		if err != nil {
 			return err
 		}
+		x.noteTokenHolder(pair, holder, c)
 		if result.had {
 			had[c.keyType()] = true
 		}
@@ -263,21 +300,46 @@ func (x *comparison) compareHolder(pair *apiPair, holder string) error {
 		}
 		lost = graver(lost, result.loss)
 		gained = cmp.Or(gained, result.gain)
+		if opened = cmp.Or(opened, result.byRules); !isGranted {
+			opened = cmp.Or(opened, result.byAnything)
+		}
 	}
 
 	if len(loses) == 1 && len(had) == 2 {
 		lost = new(*lost)
 		lost.KeyType = slices.Collect(maps.Keys(loses))[0]
 	}
-	if lost == nil && len(had) > 0 {
-		if lost, err = pair.comparePlans(holder); err != nil {
+	if (lost == nil || lost.isUnlikely) && len(had) > 0 {
+		lowered, err := pair.comparePlans(holder)
+		if err != nil {
 			return err
 		}
+		lost = graver(lost, lowered)
 	}
 
-	x.add(&x.report.Loses, pair, holder, lost)
-	x.add(&x.report.Gains, pair, holder, gained)
+	x.addLoss(pair, holder, lost)
+	x.add(&x.report.Gains, pair, holder, cmp.Or(opened, gained))
+	if opened != nil {
+		x.confirmCaller(callersGain, pair, holder)
+	}
 	return nil
+}
+
+// addLoss counts a loss unless it is nil.
+func (x *comparison) addLoss(pair *apiPair, holder string, lost *change) {
+	x.add(&x.report.Loses, pair, holder, lost)
+	if lost.needsConfirmation() {
+		x.confirmCaller(callersLose, pair, holder)
+	}
+}
+
+func (x *comparison) confirmCaller(reason string, pair *apiPair, holder string) {
+	c := Confirmation{Reason: reason, Kind: state.BinAPI, Count: 1}
+	owner := cmp.Or(pair.after.api, pair.before.api).GetOwner()
+	if x.maySee(pair, holder) || x.tenant == x.reader.Tenant && x.before.v.ActsAs(x.tenant, x.reader.Owner, owner) {
+		c.Name = pair.name
+	}
+	x.confirm(c)
 }
 
 // graver returns the first of two losses, unless only the second needs a confirmation. Each may be nil.
@@ -289,7 +351,7 @@ func graver(first, second *change) *change {
 }
 
 func (c *change) needsConfirmation() bool {
-	return c != nil && c.Reason != "" && !slices.Contains(urgentReasons, c.Reason)
+	return c != nil && c.Reason != "" && !c.isUnlikely && !slices.Contains(urgentReasons, c.Reason)
 }
 
 // add counts a change unless it is nil.
@@ -299,9 +361,6 @@ func (x *comparison) add(list *List, pair *apiPair, holder string, c *change) {
 	}
 
 	list.Count++
-	if c.needsConfirmation() && list != &x.report.CannotMove { // those lose nothing by this write, or are among the losers too
-		x.report.NeedsConfirmation = true
-	}
 	if len(list.Items) == maxListed || !x.maySee(pair, holder) {
 		return
 	}

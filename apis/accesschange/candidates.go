@@ -40,6 +40,8 @@ func (x *comparison) questionAbout(api string) *question {
 // ask adds the questions that a written record raises.
 func (x *comparison) ask(s subject) error {
 	switch {
+	case s.provider != "", s.issuer != "", s.webhook != "":
+		return nil
 	case s.scope != "":
 		x.askAboutScope(s.scope)
 		return nil
@@ -55,9 +57,8 @@ func (x *comparison) ask(s subject) error {
 		return x.askAboutTenant(s)
 	}
 
-	old, errOld := x.before.readAPI(s.api)
-	next, errNext := x.after.readAPI(s.api)
-	if err := errors.Join(errOld, errNext); err != nil {
+	old, next, err := x.readBoth(s.api)
+	if err != nil {
 		return err
 	}
 
@@ -74,7 +75,6 @@ func (x *comparison) ask(s subject) error {
 		}
 
 		x.questionAbout(s.api).isWhole = true
-		var err error
 		if holders, err = x.listSubscribers(s.api); err != nil {
 			return err
 		}
@@ -96,6 +96,13 @@ func (x *comparison) ask(s subject) error {
 		}
 	}
 	return x.askAboutReach(next, holders, s.holder == "")
+}
+
+// readBoth returns an API before and after the writes. Each may be nil.
+func (x *comparison) readBoth(name string) (old, next *state.API, err error) {
+	old, errOld := x.before.readAPI(name)
+	next, errNext := x.after.readAPI(name)
+	return old, next, errors.Join(errOld, errNext)
 }
 
 func (x *comparison) askAboutScope(name string) {
@@ -123,7 +130,7 @@ func (x *comparison) askAboutManager(name string) error {
 	next := x.after.v.KeyManager(x.tenant, name)
 	ids := []uint64{idOf(old), idOf(next)}
 
-	if findManagerRisk(old, next) == "" {
+	if findManagerRisk(old, next) == nil {
 		ids = slices.DeleteFunc(ids, func(id uint64) bool { return x.before.managers[id] == x.after.managers[id] })
 	}
 	if len(ids) == 0 {

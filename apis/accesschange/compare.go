@@ -62,9 +62,10 @@ func (s *side) readAPI(name string) (*state.API, error) {
 // version is an API on one side.
 type version struct {
 	*side
-	api    *state.API // nil if it does not exist
-	scopes []string
-	rules  *match.API
+	api       *state.API // nil if it does not exist
+	scopes    []string
+	allScopes string // the same, separated by spaces
+	rules     *match.API
 
 	// Requests for its operations.
 	guarded, public []sample
@@ -75,13 +76,17 @@ func (s *side) readVersion(name string) (*version, error) {
 	if api == nil {
 		return &version{side: s}, err
 	}
+	return s.newVersion(api)
+}
 
+func (s *side) newVersion(api *state.API) (*version, error) {
 	rules := new(gatewayform.API(api)).BuildRules()
 	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{rules}}); err != nil { // only then can it check paths
 		return &version{side: s}, err
 	}
 
 	v := &version{side: s, api: api, scopes: api.AllScopes(), rules: rules}
+	v.allScopes = strings.Join(v.scopes, " ")
 	for _, op := range listSamples(api) {
 		if rules.IsPublic(op.request) {
 			v.public = append(v.public, op)
@@ -306,14 +311,16 @@ type apiPair struct {
 	claimed       []string // its audiences that only one of the sides has any API for
 	risks         []risk
 	lostRoutes    []lostRoute
-	managerRisks  map[uint64]string
+	managerRisks  map[uint64]*change
 	lostReaches   map[state.ClientRef]lostReach
 	verdicts      map[[2]rights]outcome
+	revision      *revision // nil unless the API has been in force, and stays
+	openings      map[[2]rights]openings
 }
 
 // findManagerRisks returns, by the key manager's ID, a changed setting by which its tokens may be refused.
-func findManagerRisks(before, after *side) map[uint64]string {
-	risks := map[uint64]string{}
+func findManagerRisks(before, after *side) map[uint64]*change {
+	risks := map[uint64]*change{}
 	for _, old := range before.v.KeyManagers(before.id) {
 		next := after.v.KeyManager(old.GetTenant(), old.GetName())
 		risks[idOf(old)] = findManagerRisk(old, next)
@@ -325,6 +332,7 @@ func findManagerRisks(before, after *side) map[uint64]string {
 type outcome struct {
 	had        bool // it could call the API before
 	loss, gain *change
+	openings
 }
 
 func (x *comparison) newPair(name string) (*apiPair, error) {
@@ -332,14 +340,19 @@ func (x *comparison) newPair(name string) (*apiPair, error) {
 	after, errAfter := x.after.readVersion(name)
 	p := &apiPair{
 		name: name, before: before, after: after, risks: listAPIRisks(before.api, after.api), managerRisks: x.managerRisks,
-		lostReaches: x.lostReaches, verdicts: map[[2]rights]outcome{},
+		lostReaches: x.lostReaches, verdicts: map[[2]rights]outcome{}, openings: map[[2]rights]openings{},
 	}
 	for _, audience := range slices.Concat(before.api.GetAudience(), after.api.GetAudience()) {
 		if before.v.HasAPIWith(x.tenant, audience) != after.v.HasAPIWith(x.tenant, audience) {
 			p.claimed = append(p.claimed, audience)
 		}
 	}
-	return p, errors.Join(errBefore, errAfter)
+
+	err := errors.Join(errBefore, errAfter)
+	if err == nil {
+		p.revision, err = newRevision(p)
+	}
+	return p, err
 }
 
 // compare returns what a caller loses and gains.
@@ -370,15 +383,19 @@ func (p *apiPair) compare(c caller) (outcome, error) {
 		p.verdicts[[2]rights{before, after}] = result
 	}
 	if result.had && result.loss == nil {
-		result.loss = cmp.Or(p.findRisk(c), p.findLostRoute(c, before), p.findLostReach(c, after))
+		result.loss = graver(p.findRisk(c), cmp.Or(p.findLostRoute(c, before), p.findLostReach(c, after)))
+	}
+	if result.openings, err = p.findOpenings(c, known, before, after); err != nil {
+		return outcome{}, err
 	}
 
 	if c.app != nil || p.before.findAbsence(c) != "" || p.after.findAbsence(c) != "" {
 		return result, nil
 	}
 	lost, gained, err := p.compareAudiences(c.client)
-	result.loss = cmp.Or(result.loss, lost)
+	result.loss = graver(result.loss, lost)
 	result.gain = cmp.Or(result.gain, gained)
+	result.byAnything = cmp.Or(result.byAnything, gained)
 	return result, err
 }
 
@@ -414,7 +431,7 @@ func (p *apiPair) compareRights(before, after rights) outcome {
 	if result.loss == nil && !before.isAPIKey {
 		result.loss = p.findNeededScope(before)
 	}
-	for _, op := range p.before.guarded {
+	for _, op := range slices.Concat(p.before.guarded, p.after.guarded) {
 		if narrows(p.after, after, p.before, before, op) {
 			result.gain = &change{Operation: op.operation}
 			break
@@ -451,24 +468,28 @@ func narrows(from *version, had rights, to *version, has rights, op sample) bool
 }
 
 // findRisk returns a loss if a changed setting may hit a caller whose rights have stayed, or nil.
-func (p *apiPair) findRisk(c caller) *change {
+func (p *apiPair) findRisk(c caller) (found *change) {
 	if endsEarlier(p.before.api, p.after.api) {
-		return &change{Reason: apiSunset}
+		found = &change{Reason: apiSunset, isUnlikely: p.after.api.GetSunsetAt()-p.after.now >= enoughNotice}
 	}
 	if c.app == nil && !c.anonymous && p.needsNewAudience(c.client) {
-		return &change{Reason: audienceChanged, Audience: p.after.api.GetAudience()[0]}
+		found = graver(found, &change{Reason: audienceChanged, Audience: p.after.api.GetAudience()[0]})
 	}
 	for _, r := range p.risks {
 		if r.hits(c) {
-			return &change{Reason: apiChanged, Setting: r.setting}
+			found = graver(found, &change{Reason: apiChanged, Setting: r.setting, isUnlikely: r.isUnlikely})
 		}
 	}
+	return graver(found, p.findCallerRisk(c))
+}
 
+// findCallerRisk is findRisk for the settings of the caller, of its key manager and of the tenant.
+func (p *apiPair) findCallerRisk(c caller) *change {
 	if c.app != nil || c.anonymous {
 		return nil
 	}
 	if manager := c.client.KeyManager; manager != 0 {
-		return mayBeHit(managerChanged, p.managerRisks[manager])
+		return p.managerRisks[manager]
 	}
 
 	old := p.before.v.Client(c.client.Tenant, c.client.ID)
@@ -521,7 +542,7 @@ func (p *apiPair) findAnonymousLoss() *change {
 		}
 	}
 	c := caller{anonymous: true}
-	return cmp.Or(p.findRisk(c), p.findLostRoute(c, rights{}))
+	return graver(p.findRisk(c), p.findLostRoute(c, rights{}))
 }
 
 // comparePlans returns a loss if the holder gets a lower limit, or nil.

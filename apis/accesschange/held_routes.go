@@ -1,6 +1,7 @@
 package accesschange
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -17,11 +18,32 @@ func NewHeldRoutes(v *state.View, tenant string) *HeldRoutes {
 
 // ListOpenedBy returns the names of the APIs to which a proxy gives further requests once an entry has left the bin.
 func (h *HeldRoutes) ListOpenedBy(e *state.BinEntry) (names []string, err error) {
-	deleted := e.AsDisabledAPI()
+	return h.inUse.listOpenedBy(e.AsDisabledAPI())
+}
+
+// ListFreed returns those of the entries, which may be of any tenant, that keep no request from any API.
+func ListFreed(v *state.View, entries []*state.BinEntry) (freed []*state.BinEntry, err error) {
+	tenants := map[string]*HeldRoutes{}
+	for _, e := range entries {
+		if tenants[e.GetTenant()] == nil {
+			tenants[e.GetTenant()] = NewHeldRoutes(v, e.GetTenant())
+		}
+		opened, err := tenants[e.GetTenant()].ListOpenedBy(e)
+		if err != nil {
+			return nil, err
+		}
+		if opened == nil {
+			freed = append(freed, e)
+		}
+	}
+	return freed, nil
+}
+
+func (s *side) listOpenedBy(deleted *state.API) (names []string, err error) {
 	if mountOf(deleted, false).Backend == nil {
 		return nil, nil
 	}
-	served, err := h.inUse.listServed()
+	served, err := s.listServed()
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +51,7 @@ func (h *HeldRoutes) ListOpenedBy(e *state.BinEntry) (names []string, err error)
 		return nil, nil
 	}
 
-	return listHeldBack(deleted, served), nil
+	return listHeldBack(deleted, nil, served), nil
 }
 
 // IsOpenedByNamesake reports whether another API would get requests of an entry if next took its name. Gateways have one API of
@@ -44,36 +66,79 @@ func (h *HeldRoutes) IsOpenedByNamesake(e *state.BinEntry, next *state.API) (boo
 	}
 
 	served, err := h.inUse.listServed()
-	return len(listHeldBack(deleted, served)) > 0, err
+	return len(listHeldBack(deleted, nil, served)) > 0, err
 }
 
-// listHeldBack returns the names of the served APIs from which a deleted one keeps requests.
-func listHeldBack(deleted *state.API, served []*state.API) (names []string) {
+// confirmFreedPaths adds the APIs that get requests from which a written one has kept them, because it has moved or is purged.
+func (x *comparison) confirmFreedPaths(name string) error {
+	old, _, errOld := x.before.readForGateways(name)
+	next, isDeleted, errNext := x.after.readForGateways(name)
+	if err := errors.Join(errOld, errNext); err != nil || mountOf(old, false).Backend == nil {
+		return err
+	}
+	confirm := func(reason string, apis []string) {
+		for _, api := range apis {
+			x.confirm(Confirmation{Reason: reason, Kind: state.BinAPI, Name: api, About: name})
+		}
+	}
+
+	if isDeleted && !x.after.v.KeepsRoutesClosed() {
+		opened, err := x.after.listOpenedBy(next)
+		confirm(pathOpensLater, opened)
+		return err
+	}
+	if next != nil && hasSameRoute(asEnabled(old), asEnabled(next)) {
+		return nil
+	}
+
+	served, err := x.after.listServed()
+	others := slices.DeleteFunc(slices.Clone(served), func(api *state.API) bool { return api.GetName() == name })
+	confirm(pathOpens, listHeldBack(old, next, others))
+	return err
+}
+
+// readForGateways returns what gateways have under a name: an API in use, a deleted one as disabled, or nil.
+func (s *side) readForGateways(name string) (_ *state.API, isDeleted bool, err error) {
+	if api, err := s.readAPI(name); api != nil || err != nil {
+		return api, false, err
+	}
+	e, err := s.v.BinEntry(s.id, state.BinAPI, name)
+	return e.AsDisabledAPI(), e.GetHoldsRoute(), err
+}
+
+// listHeldBack returns the names of the served APIs from which one keeps requests that they get if instead, which may be nil, takes its
+// place. A disabled API counts, since enabling it asks nothing.
+func listHeldBack(keeper, instead *state.API, served []*state.API) (names []string) {
 	for _, api := range served {
-		if !api.IsOffline() && (isHeldBack(api, deleted, served, false) || isHeldBack(api, deleted, served, true)) {
+		if isHeldBack(api, keeper, instead, served, false) || isHeldBack(api, keeper, instead, served, true) {
 			names = append(names, api.GetName())
 		}
 	}
 	return names
 }
 
-// isHeldBack reports whether the deleted API keeps a request of one key type from api, which is among those that are served.
-func isHeldBack(api, deleted *state.API, served []*state.API, isSandbox bool) bool {
-	overlaps := listOverlaps(api, deleted)
-	if len(overlaps) == 1 && api.ExpandedContext() != deleted.ExpandedContext() {
+// isHeldBack is listHeldBack for the requests of one key type, and for one API among those that are served.
+func isHeldBack(api, keeper, instead *state.API, served []*state.API, isSandbox bool) bool {
+	overlaps := listOverlaps(api, keeper)
+	if len(overlaps) == 1 && api.ExpandedContext() != keeper.ExpandedContext() {
 		return false
 	}
 
 	var without []match.Mount
 	for _, other := range served {
-		if other == api || other.ExpandedContext() == api.ExpandedContext() || other.ExpandedContext() == deleted.ExpandedContext() {
+		if other == api {
+			without = append(without, mountOf(asEnabled(api), isSandbox))
+		} else if other.ExpandedContext() == api.ExpandedContext() || other.ExpandedContext() == keeper.ExpandedContext() {
 			without = append(without, mountOf(other, isSandbox))
 		}
 	}
-	with := append(slices.Clip(without), mountOf(deleted, isSandbox))
+	with := append(slices.Clip(without), mountOf(keeper, isSandbox))
+	if mount := mountOf(instead, isSandbox); mount.Backend != nil {
+		without = append(without, mount)
+	}
 
 	target := mountOf(api, isSandbox)
-	for _, host := range slices.Concat(api.Hosts(), deleted.Hosts(), []string{otherHost}) {
+	for _, host := range slices.Concat(api.Hosts(), keeper.Hosts(), []string{otherHost}) {
 		opens := func(below string) bool {
 			return leadsTo(target, without, host, below) && !leadsTo(target, with, host, below)
 		}

@@ -67,9 +67,33 @@ func (x *comparison) noteTakeovers(written *state.API, before, after []match.Mou
 				q := x.questionAbout(api.GetName())
 				q.isWhole = true
 				q.takeovers = append(q.takeovers, takeover{written.GetName(), below, isSandbox})
+				if below != "" && sharesServer(api, written) && admitsMore(written, api) {
+					x.confirm(Confirmation{Reason: pathOpens, Kind: state.BinAPI, Name: written.GetName(), About: x.nameToAdmin(api)})
+				}
 			}
 		}
 	}
+}
+
+// sharesServer reports whether two APIs have their backends at one server.
+func sharesServer(a, b *state.API) bool {
+	first, second := mountOf(a, false).Backend, mountOf(b, false).Backend
+	return first != nil && second != nil && first.Host == second.Host
+}
+
+// admitsMore reports whether an API lets in callers without a subscription or a credential, and another does not.
+func admitsMore(api, other *state.API) bool {
+	isPublic := (*state.Operation).GetPublic
+	isGuarded := func(op *state.Operation) bool { return !isPublic(op) }
+	guards := len(other.GetOperations()) == 0 || slices.ContainsFunc(other.GetOperations(), isGuarded)
+	return guards && (api.IsOpen() && !other.IsOpen() || slices.ContainsFunc(api.GetOperations(), isPublic))
+}
+
+func (x *comparison) nameToAdmin(api *state.API) string {
+	if !x.reader.IsAdmin {
+		return "of another developer"
+	}
+	return api.GetName()
 }
 
 // leadsTo reports whether a proxy with these mounts gives a request for a path below the target's context to its API.

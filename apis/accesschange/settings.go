@@ -25,9 +25,13 @@ var publicNames = map[string]string{
 
 // risk is a changed setting that may cost callers an API.
 type risk struct {
-	setting string
-	hits    func(caller) bool
+	setting    string
+	hits       func(caller) bool
+	isUnlikely bool
 }
+
+// enoughNotice is how many seconds ahead a sunset must lie, so that its callers will probably have moved.
+const enoughNotice = 30 * 86_400
 
 func anybody(caller) bool          { return true }
 func withToken(c caller) bool      { return c.apiKey == nil && !c.anonymous }
@@ -43,14 +47,14 @@ func listAPIRisks(old, next *state.API) (risks []risk) {
 
 	for _, field := range listChangedFields(old, next, state.Impact_MAY_REFUSE) {
 		if !takesNothing(field, old, next) {
-			risks = append(risks, risk{publicName(field), whomItHits(field)})
+			risks = append(risks, risk{publicName(field), whomItHits(field), isRoutine(field, old, next)})
 		}
 	}
 	if lowersAddressRate(old, next) {
-		risks = append(risks, risk{"rate_per_address", anybody})
+		risks = append(risks, risk{"rate_per_address", anybody, false})
 	}
 	for _, mark := range listLostMarks(old, next) {
-		risks = append(risks, risk{mark, anybody})
+		risks = append(risks, risk{mark, anybody, false})
 	}
 	return risks
 }
@@ -139,6 +143,23 @@ func takesNothing(field string, old, next *state.API) bool {
 	return false
 }
 
+// isRoutine reports whether the change of an API's field usually follows its backend or its pages, and so refuses no call.
+func isRoutine(field string, old, next *state.API) bool {
+	switch field {
+	case "backend":
+		return next.GetBackend() != ""
+	case "sandbox_backend":
+		return next.GetSandboxBackend() != ""
+	case "allowed_origins":
+		return len(old.GetAllowedOrigins()) == 0
+	case "address":
+		return old.GetAddress() == ""
+	case "backend_timeout", "keep_host", "keep_origin", "backend_audience", "access_token_typ":
+		return true
+	}
+	return false
+}
+
 func timeoutOf(api *state.API) time.Duration {
 	backend := match.Backend{TimeoutSeconds: api.GetBackendTimeout()}
 	return backend.Timeout()
@@ -158,18 +179,19 @@ func whomItHits(field string) func(caller) bool {
 	return anybody
 }
 
-// findManagerRisk returns the first changed setting by which a key manager's tokens may be refused, or "".
-func findManagerRisk(old, next *state.KeyManager) string {
+// findManagerRisk returns a loss if a key manager's tokens may be refused because of a changed setting, or nil.
+func findManagerRisk(old, next *state.KeyManager) (found *change) {
 	if idOf(old) == 0 || idOf(old) != idOf(next) {
-		return ""
+		return nil
 	}
 
 	for _, field := range listChangedFields(old, next, state.Impact_MAY_REFUSE) {
 		if !acceptsAsBefore(field, old, next) {
-			return publicName(field)
+			isRenewal := field == "connection" || field == "tls" // of the credentials with which Keyraft calls it
+			found = graver(found, &change{Reason: managerChanged, Setting: publicName(field), isUnlikely: isRenewal})
 		}
 	}
-	return ""
+	return found
 }
 
 // acceptsAsBefore reports whether the change of a key manager's field lets all tokens pass that have passed so far.

@@ -2,6 +2,7 @@ package accesschange
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -10,17 +11,33 @@ import (
 )
 
 // subject is a written record. An API with a holder is a subscription, a holder alone an application, and a tenant alone its settings.
-type subject struct{ tenant, scope, manager, api, holder, client, plan, role, group string }
+type subject struct{ tenant, scope, manager, api, holder, client, plan, role, group, provider, issuer, webhook string }
 
 // Writes remembers the records that commands have written, as far as they decide who may call an API. The zero value is ready, and
 // it is safe for concurrent use.
 type Writes struct {
 	mu       sync.Mutex
-	subjects map[subject]bool
+	subjects []subject
+	isNoted  map[subject]bool
+	told     []Confirmation
+}
+
+// Confirm adds something that needs a yes, and that the states before and after the writes do not show.
+func (w *Writes) Confirm(c Confirmation) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.told = append(w.told, c)
+}
+
+func (w *Writes) listConfirmations() []Confirmation {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.told)
 }
 
 // Note adds what the command writes. It ignores all other kinds of commands.
 func (w *Writes) Note(c command.Command) {
+	w.notePurge(c)
 	switch c := c.(type) {
 	case *command.Audited:
 		if inner, err := c.DecodeInner(); err == nil { // otherwise the state machine refuses it too
@@ -50,12 +67,47 @@ func (w *Writes) Note(c command.Command) {
 		w.add(subject{tenant: c.GetTenant(), manager: c.GetName()})
 	case *command.PutPlan:
 		w.add(subject{tenant: c.GetPlan().GetTenant(), plan: c.GetPlan().GetName()})
+	case *command.PutIdentityProvider:
+		w.add(subject{tenant: c.GetProvider().GetTenant(), provider: c.GetProvider().GetName()})
+	case *command.PutTrustedIssuer:
+		w.add(subject{tenant: c.GetIssuer().GetTenant(), issuer: c.GetIssuer().RecordName()})
+	case *command.PutWebhook:
+		w.add(subject{tenant: c.GetWebhook().GetTenant(), webhook: c.GetWebhook().GetName()})
+	case *command.Purge:
+		if c.GetRecordKind() == state.BinAPI {
+			w.add(subject{tenant: c.GetTenant(), api: c.GetId()})
+		}
 	case *command.Undelete:
 		if c.GetRecordKind() == state.BinAPI { // it comes back disabled, but restricts its audiences again
 			w.add(subject{tenant: c.GetTenant(), api: c.GetId()})
 		}
 	default:
 		w.noteCallers(c)
+	}
+}
+
+// notePurge is Note for the commands that erase a record which the bin would keep, or has kept.
+func (w *Writes) notePurge(c command.Command) {
+	confirm := func(purges bool, tenant, kind, id string) {
+		if purges {
+			w.Confirm(Confirmation{Reason: purged, Tenant: tenant, Kind: kind, Name: id})
+		}
+	}
+	switch c := c.(type) {
+	case *command.Purge:
+		confirm(true, c.GetTenant(), c.GetRecordKind(), c.GetId())
+	case *command.DeleteAPI:
+		confirm(c.GetPurge(), c.GetTenant(), state.BinAPI, c.GetName())
+	case *command.DeleteApplication:
+		confirm(c.GetPurge(), c.GetTenant(), state.BinApplication, c.GetId())
+	case *command.DeleteClient:
+		confirm(c.GetPurge(), c.GetTenant(), state.BinClient, c.GetId())
+	case *command.DeleteUser:
+		confirm(c.GetPurge(), c.GetTenant(), state.BinUser, c.GetId())
+	case *command.DeleteKeyManager:
+		confirm(c.GetPurge(), c.GetTenant(), state.BinKeyManager, c.GetName())
+	case *command.DeleteIdentityProvider:
+		confirm(c.GetPurge(), c.GetTenant(), state.BinIdentityProvider, c.GetName())
 	}
 }
 
@@ -89,10 +141,13 @@ func (w *Writes) noteCallers(c command.Command) {
 func (w *Writes) add(s subject) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.subjects == nil {
-		w.subjects = map[subject]bool{}
+	if w.isNoted == nil {
+		w.isNoted = map[subject]bool{}
 	}
-	w.subjects[s] = true
+	if !w.isNoted[s] {
+		w.isNoted[s] = true
+		w.subjects = append(w.subjects, s)
+	}
 }
 
 // byTenant returns the subjects that concern each tenant. A global key manager concerns all.
@@ -100,7 +155,7 @@ func (w *Writes) byTenant(before, after *state.View) map[string][]subject {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	all := map[string][]subject{}
-	for s := range w.subjects {
+	for _, s := range w.subjects {
 		old := before.KeyManager(s.tenant, s.manager)
 		next := after.KeyManager(s.tenant, s.manager)
 		if !cmp.Or(old, next).GetGlobal() {

@@ -79,7 +79,9 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
         <<: *action-problems
   /devportal/v1/bin:
@@ -114,7 +116,9 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
         <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
@@ -690,11 +694,13 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Id'
         - $ref: 'common.yaml#/components/parameters/KeyId'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         content:
           application/json:
             schema: {$ref: '#/components/schemas/NewSecretMembers'}
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: The new secret, shown only once
           headers: *no-store
@@ -1179,6 +1185,7 @@ components:
       type: object
       description: What revoking the tokens of a key has done. It has a receipt if one was requested
       properties:
+        current_secret_created_at: {type: integer, format: int64, description: 'After `end-leaked-secret`: when the secret was made that still works'}
         ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/ended'}
         not_ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/not_ended'}
         warnings: {type: array, items: {type: string}}

@@ -211,7 +211,7 @@ components:
         access_changes: {$ref: '#/components/schemas/AccessChanges'}
     AccessChanges:
       type: object
-      description: The applications and clients that lose or gain an API. Users are not listed
+      description: The applications and clients that lose or gain an API, and what needs a yes. Users are not listed
       required: [loses, gains, needs_confirmation, incomplete]
       properties:
         loses: {$ref: '#/components/schemas/AccessChangeList'}
@@ -222,8 +222,28 @@ components:
         cannot_move:
           allOf: [{$ref: '#/components/schemas/AccessChangeList'}]
           description: If the write deprecates an API or moves its sunset, those of its callers whom its newest version would refuse
-        needs_confirmation: {type: boolean, description: 'Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`'}
+        confirmations:
+          type: array
+          description: All effects that go beyond what the write names. The command line and the portal ask if there is one. Nodes of format 2 leave it out
+          items: {$ref: '#/components/schemas/NeededConfirmation'}
+        needs_confirmation: {type: boolean, description: '`confirmations` has an entry'}
         incomplete: {type: boolean, description: There were too many callers to compare them all}
+    NeededConfirmation:
+      type: object
+      required: [effect, reason, detail]
+      properties:
+        effect: {type: string, enum: [loss, opening, destruction]}
+        reason:
+          type: string
+          description: Later releases may add more, so show `detail` for one that you do not know
+          enum: [callers_lose, too_many_callers, tokens_end, issuer_tokens_end, issuer_is_managed, secret_ends, roles_by_name_end, cuts_off_accounts, callers_gain, api_opens, operation_opens, operation_public, backend_widens, path_opens, path_opens_later, scope_opens, sign_up_opens, in_bin, discards_draft, purged, pruned]
+        tenant: {type: string, description: Only if it is not that of the request}
+        kind: {type: string, description: 'Of the record concerned, such as `api` or `identity-provider`'}
+        name: {type: string, description: 'Of that record. Without it, the entry stands for those that the caller may not see, or for those after the first 20'}
+        about: {type: string, description: 'What the reason refers to, such as an operation, a setting or another API'}
+        count: {type: integer, description: 'Of the callers, accounts or records. `loses` and `gains` name the callers'}
+        option: {type: string, description: 'The query parameter that the real write needs, with the value `true`'}
+        detail: {type: string, description: All this in an English sentence}
     AccessChangeList:
       type: object
       required: [count, items]

@@ -715,6 +715,7 @@ paths:
         - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: false
         content:

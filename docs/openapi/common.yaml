@@ -36,7 +36,7 @@ components:
     IfMatch: {name: If-Match, in: header, description: The ETag that the update is based on. The server returns 412 if the record has changed since then, schema: {type: string}}
     WaitGateways: {name: wait, in: query, description: 'With `gateways`, the server waits for gateway acknowledgements and returns a receipt', schema: {type: string, enum: [gateways]}}
     Timeout: {name: timeout, in: query, description: How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s, schema: {type: string}}
-    DryRun: {name: dry_run, in: query, description: 'With `true`, nothing changes. The request passes all checks on a copy of the state, and the answer is 200 with a `DryRunResult`: who would lose or gain an API', schema: {type: string, enum: ['true']}}
+    DryRun: {name: dry_run, in: query, description: 'With `true`, nothing changes. The request passes all checks on a copy of the state, and the answer is 200 with a `DryRunResult`: who would lose or gain an API, and what needs a yes', schema: {type: string, enum: ['true']}}
     ListAccessChanges: {name: access_changes, in: query, description: 'With `true`, the answer also has the member `access_changes` of a `DryRunResult`: who has lost or gained an API. A deletion then answers 200. The member is missing if the node could not find that out in time', schema: {type: string, enum: ['true', 'false']}}
     Force: {name: force, in: query, schema: {type: string, enum: ['true', 'false']}}
     BinEntry: {name: entry, in: query, description: 'The `entry` of the deleted record in the bin. By default, it is the last with this ID', schema: {type: string}}
@@ -61,7 +61,7 @@ components:
     ClientChallenge: {description: 'Bearer or DPoP for a rejected token. Basic for a rejected client, but only if it has used the Authorization header', schema: {type: string}}
   responses:
     AccessChanged:
-      description: Who loses or gains an API, if the request has `dry_run`, or if a deletion has `access_changes`
+      description: Who loses or gains an API and what needs a yes, if the request has `dry_run`, or if a deletion has `access_changes`
       headers: *no-store
       content:
         application/json:

@@ -57,12 +57,14 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/IgnoreBin'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: '#/components/schemas/IdentityProviderMembers'}
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: Registered
           headers: *etag-and-location
@@ -120,6 +122,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/CutOffAccounts'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -146,6 +149,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/CutOffAccounts'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -173,7 +177,9 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Purge'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
         <<: *delete-problems
   /admin/v1/identity-providers/{id}/undelete:

@@ -174,6 +174,7 @@ components:
         seq: {type: integer, format: int64, description: Position in the event log. The revocation covers tokens issued at a lower head}
         head: {type: integer, format: int64}
         found: {$ref: '#/components/schemas/Found'}
+        current_secret_created_at: {type: integer, format: int64, description: 'After `end-leaked-secret`: when the secret was made that still works'}
         ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What ends at other key managers}
         not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What cannot be ended there. A receipt is then not complete}
         warnings: {type: array, items: {type: string}}

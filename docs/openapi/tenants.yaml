@@ -145,12 +145,14 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: '#/components/schemas/TenantCreation'}
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: Created. The tenant's signing key is ready
           headers: *etag-and-location

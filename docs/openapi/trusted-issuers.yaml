@@ -174,6 +174,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -199,6 +200,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:

@@ -181,7 +181,9 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Purge'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
         <<: *delete-problems
   /admin/v1/users/{id}/undelete:

@@ -114,6 +114,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -139,6 +140,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -178,6 +180,7 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: false
         content:

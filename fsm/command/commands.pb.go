@@ -1739,9 +1739,13 @@ func (x *RecordBackup) GetBackup() *state.StoredBackup {
 
 // Expire deletes rows that expired up to the given time, at most limit rows per table.
 type Expire struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	UpTo          int64                  `protobuf:"varint,1,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"` // milliseconds; never beyond the cluster clock
-	Limit         uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	UpTo  int64                  `protobuf:"varint,1,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"` // milliseconds; never beyond the cluster clock
+	Limit uint32                 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
+	// A deleted API that gateways keep as a disabled one gets a further term in the bin, unless its row is in freed_routes. The leader
+	// finds out which of them keep no request from another API, so that the state machine needs no rules of routing.
+	KeepsRoutes   bool     `protobuf:"varint,1600,opt,name=keeps_routes,json=keepsRoutes,proto3" json:"keeps_routes,omitempty"`
+	FreedRoutes   [][]byte `protobuf:"bytes,1601,rep,name=freed_routes,json=freedRoutes,proto3" json:"freed_routes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1788,6 +1792,20 @@ func (x *Expire) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *Expire) GetKeepsRoutes() bool {
+	if x != nil {
+		return x.KeepsRoutes
+	}
+	return false
+}
+
+func (x *Expire) GetFreedRoutes() [][]byte {
+	if x != nil {
+		return x.FreedRoutes
+	}
+	return nil
 }
 
 var File_fsm_command_commands_proto protoreflect.FileDescriptor
@@ -1925,10 +1943,12 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x122\n" +
 	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\r\x88\xb5\x18\x17\x92\xb5\x18\x01\x13\xa0\xb5\x18\x01\"U\n" +
 	"\fRecordBackup\x126\n" +
-	"\x06backup\x18\x01 \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x06backup:\r\x88\xb5\x18\x18\x92\xb5\x18\x01\x18\xa0\xb5\x18\x03\"F\n" +
+	"\x06backup\x18\x01 \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x06backup:\r\x88\xb5\x18\x18\x92\xb5\x18\x01\x18\xa0\xb5\x18\x03\"\x8e\x01\n" +
 	"\x06Expire\x12\x13\n" +
 	"\x05up_to\x18\x01 \x01(\x03R\x04upTo\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit:\x11\x88\xb5\x18\x19\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\xa8\xb5\x18\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\"\n" +
+	"\fkeeps_routes\x18\xc0\f \x01(\bR\vkeepsRoutes\x12\"\n" +
+	"\ffreed_routes\x18\xc1\f \x03(\fR\vfreedRoutes:\x11\x88\xb5\x18\x19\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\xa8\xb5\x18\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_commands_proto_rawDescOnce sync.Once

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -170,6 +171,37 @@ func (e *BinEntry) AsDisabledAPI() *API {
 	api.Disabled = true
 	api.Plans = nil // these may go, and nobody would tell gateways
 	return api
+}
+
+// Row returns the entry's key in the store.
+func (e *BinEntry) Row() []byte { return e.key(tableBin) }
+
+// KeepsRoutesClosed reports whether a deleted API stays in the bin for as long as it keeps requests from another API.
+func (v *View) KeepsRoutesClosed() bool { return v.Counters().Level >= 3 }
+
+// DueRoutes returns the entries with holds_route among the first limit rows that expire by upTo, in milliseconds. It reads from disk.
+func (v *View) DueRoutes(upTo int64, limit int) (due []*BinEntry, err error) {
+	var rows [][]byte
+	err = v.db.Scan([]byte{tableExpiry}, storage.AppendUint64([]byte{tableExpiry}, uint64(upTo)/60_000+1), func(key, _ []byte) error {
+		if row := key[9:]; row[0] == tableBin {
+			rows = append(rows, bytes.Clone(row))
+		}
+		if limit--; limit <= 0 {
+			return storage.ErrStop
+		}
+		return nil
+	})
+
+	for _, row := range rows {
+		err = errors.Join(err, v.db.Scan(row, append(slices.Clip(row), 0), func(_, value []byte) error {
+			e, err := decodeRow[BinEntry](tableBin, value)
+			if e.GetHoldsRoute() {
+				due = append(due, e)
+			}
+			return err
+		}))
+	}
+	return due, err
 }
 
 // TakeFreedRoutes returns the APIs with holds_route that the batch has erased from the bin since the last call.

@@ -13,8 +13,8 @@ import (
 
 // DeleteExpired removes rows that have expired by upTo, in Unix milliseconds. It removes all expired opaque
 // tokens. For other rows, it processes up to limit entries of the index by expiry time, and returns the
-// number of entries processed.
-func (b *Batch) DeleteExpired(upTo int64, limit int) int {
+// number of entries processed. The entries of the bin for which stays is true get a further term instead.
+func (b *Batch) DeleteExpired(upTo int64, limit int, stays func(*BinEntry) bool) int {
 	minute := uint64(max(upTo, 0)) / 60_000 // whole minutes that are over
 	end := storage.AppendUint64([]byte{tableOpaque}, minute+1)
 	b.deleteRange([]byte{tableOpaque}, end)
@@ -32,7 +32,7 @@ func (b *Batch) DeleteExpired(upTo int64, limit int) int {
 		Abort(fmt.Errorf("read the expiry queue: %w", err))
 	}
 	for _, key := range due {
-		b.expireRow(key[9:], upTo/1000)
+		b.expireRow(key[9:], upTo/1000, stays)
 		b.delete(key)
 	}
 	return len(due)
@@ -40,7 +40,7 @@ func (b *Batch) DeleteExpired(upTo int64, limit int) int {
 
 // expireRow deletes the row with this key when its scheduled removal is due. It keeps the row if its expiry
 // has since been extended beyond now.
-func (b *Batch) expireRow(key []byte, now int64) {
+func (b *Batch) expireRow(key []byte, now int64, stays func(*BinEntry) bool) {
 	raw, ok := b.get(key)
 	if !ok {
 		return
@@ -61,7 +61,13 @@ func (b *Batch) expireRow(key []byte, now int64) {
 	case *APIKey:
 		b.DeleteAPIKey(r)
 	case *BinEntry:
-		b.RemoveFromBin(r)
+		if !stays(r) {
+			b.RemoveFromBin(r)
+			break
+		}
+		r.ExpiresAt = now + BinRetention
+		b.RewriteInBin(r)
+		b.queueExpiry(r.GetExpiresAt(), key)
 	case *Session:
 		b.DeleteSession(r)
 	case *ProviderLogin:

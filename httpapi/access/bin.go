@@ -98,6 +98,9 @@ func (b Bin) List(ctx context.Context, cursors Cursors, query httpapi.Values, ki
 		if line.Opens, err = routes.ListOpenedBy(e); err != nil {
 			return Page[BinLine]{}, err
 		}
+		if line.Opens != nil && b.View.KeepsRoutesClosed() {
+			line.ExpiresAt = 0
+		}
 		p.Items = append(p.Items, line)
 	}
 	return p, nil

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// tryParam makes a write answer with who would lose or gain an API, and change nothing.
+	// tryParam makes a write answer with who would lose or gain an API and with what needs a yes, and change nothing.
 	tryParam = "dry_run"
 	// listParam makes a real write add that list to its answer.
 	listParam = "access_changes"
@@ -38,8 +38,35 @@ var accessRoutes = []string{
 	"DELETE /admin/v1/roles/{id}",
 }
 
+// confirmedRoutes lists those that change no access to an API, but can need a yes. They have tryParam, and no listParam.
+var confirmedRoutes = []string{
+	"POST /admin/v1/identity-providers", "PUT /admin/v1/identity-providers/{id}", "PATCH /admin/v1/identity-providers/{id}",
+	"DELETE /admin/v1/identity-providers/{id}", "PUT /admin/v1/trusted-issuers/{id}", "PATCH /admin/v1/trusted-issuers/{id}",
+	"PUT /admin/v1/webhooks/{id}", "PATCH /admin/v1/webhooks/{id}", "POST /admin/v1/webhooks/{id}/secret",
+	"POST /admin/v1/clients/{id}/secret", "POST /devportal/v1/applications/{id}/keys/{key}/secrets", "POST /admin/v1/tenants",
+	"DELETE /admin/v1/users/{id}", "DELETE /admin/v1/bin/{id}", "DELETE /devportal/v1/bin/{id}",
+}
+
 func changesAccess(method, path string) bool {
 	return method != "GET" && slices.Contains(accessPaths, path) || slices.Contains(accessRoutes, method+" "+path)
+}
+
+func canBeTried(method, path string) bool {
+	return changesAccess(method, path) || slices.Contains(confirmedRoutes, method+" "+path)
+}
+
+// requireOption returns refusal unless the request has the option of c. A dry run goes on, and lists c.
+func (r *request) requireOption(c accesschange.Confirmation, refusal error) error {
+	if isGiven, err := r.boolParam(c.Option); isGiven || err != nil {
+		return err
+	}
+	if r.trial == nil {
+		return refusal
+	}
+
+	c.Tenant = r.tenant
+	r.trial.Confirm(c)
+	return nil
 }
 
 type accessAnswer struct {

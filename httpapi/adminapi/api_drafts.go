@@ -14,6 +14,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -30,19 +31,27 @@ const discardDraftParam = "discard_draft"
 
 // checkKeepsDraft refuses an administrator's write of next that would discard the draft of stored unasked. stored may be nil.
 func (r *request) checkKeepsDraft(stored, next *state.API) error {
-	isConfirmed, err := r.boolParam(discardDraftParam)
-	if err != nil {
+	if _, err := r.boolParam(discardDraftParam); err != nil {
 		return err
 	}
 
-	rule := r.view.Counters().DraftRule(false)
-	if isConfirmed || !r.caller.IsAdmin() || !stored.LosesDraftBy(next, rule) {
+	if lost := r.listLostDraft(stored, next); lost != nil {
+		c := lost[0]
+		detail := "this would discard the developer's draft, which changes " + c.About + "; to go on anyway, use the option discard_draft"
+		return r.requireOption(c, httpapi.NewProblemWith(fasthttp.StatusConflict, c.Reason, "", detail, map[string]any{"settings": c.About}))
+	}
+	return nil
+}
+
+// listLostDraft returns one confirmation if an administrator's write of next discards the draft of stored, and otherwise none.
+func (r *request) listLostDraft(stored, next *state.API) []accesschange.Confirmation {
+	if !r.caller.IsAdmin() || !stored.LosesDraftBy(next, r.view.Counters().DraftRule(false)) {
 		return nil
 	}
-
-	settings := nameWaitingChanges(r.view, stored)
-	detail := "this would discard the developer's draft, which changes " + settings + "; to go on anyway, use the option discard_draft"
-	return httpapi.NewProblemWith(fasthttp.StatusConflict, "discards_draft", "", detail, map[string]any{"settings": settings})
+	return []accesschange.Confirmation{{
+		Reason: accesschange.DiscardsDraft, Kind: state.BinAPI, Name: stored.GetName(), About: nameWaitingChanges(r.view, stored),
+		Option: discardDraftParam,
+	}}
 }
 
 // hasBackendCredential reports whether a gateway on record gives a credential to a backend of the API, which may be nil.

@@ -157,7 +157,7 @@ func (a *api) commitImport(x *apiImport) (err error) {
 		return nil
 	}
 	if x.in.DryRun {
-		x.report.AccessChanges, err = a.tryCommand(x.request, x.put)
+		x.report.AccessChanges, err = a.tryCommand(x.request, x.put, x.listLostDraft(x.stored, x.put.GetApi())...)
 		return err
 	}
 	if err := x.checkKeepsDraft(x.stored, x.put.GetApi()); err != nil {

@@ -154,7 +154,7 @@ func (a *api) purgeFromBin(r *request, kind, id string) error {
 
 // checkIssuerNotInBin refuses a new key manager or identity provider if a deleted one has one of its issuers. Whoever adds
 // it again mostly wants the old one back, with its keys or accounts.
-func (r *request) checkIssuerNotInBin(kind string, issuers []string) error {
+func (r *request) checkIssuerNotInBin(kind, name string, issuers []string) error {
 	if isIgnored, err := r.boolParam(ignoreBinParam); err != nil || isIgnored {
 		return err
 	}
@@ -166,11 +166,17 @@ func (r *request) checkIssuerNotInBin(kind string, issuers []string) error {
 		}
 		detail := "the key manager " + e.GetId() + " in the bin has this issuer; undelete it to get its keys, subscriptions and revocations back, " +
 			"or purge it to start without them"
+		effect := "the new one gets none of its keys, blocks and revocations, so revoked tokens can pass again"
 		if kind == state.BinIdentityProvider {
+			effect = "its users get new accounts at the new one"
 			detail = "the identity provider " + e.GetId() + " in the bin has this issuer; undelete it so that its users keep their accounts, " +
 				"or purge it to give them new ones"
 		}
-		return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_bin", "issuer", detail, map[string]any{"deleted": e.GetId()})
+
+		c := accesschange.Confirmation{Reason: accesschange.InBin, Kind: kind, Name: name, About: e.GetId(), Option: ignoreBinParam}
+		c.Detail = e.GetId() + " in the bin has this issuer, and " + effect + "; to keep them, undelete it instead"
+		members := map[string]any{"deleted": e.GetId()}
+		return r.requireOption(c, httpapi.NewProblemWith(fasthttp.StatusConflict, c.Reason, "issuer", detail, members))
 	}
 	return err
 }

@@ -115,5 +115,6 @@ func (a *api) endLeakedSecret(r *request) error {
 		return err
 	}
 	done := revokeResponse{Revoked: tokens.Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}}
+	done.CurrentSecretCreatedAt = r.view.Client(r.tenant, c.ClientID).CurrentSecret().GetCreatedAt() / 1000
 	return a.writeReceipt(r, done, start, timeout)
 }

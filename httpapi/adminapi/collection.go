@@ -174,7 +174,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 		return err
 	}
 	if _, exists := g.row(r.view, r.tenant, name); g.issuers != nil && !exists {
-		if err := r.checkIssuerNotInBin(g.binKind, g.issuers(in)); err != nil {
+		if err := r.checkIssuerNotInBin(g.binKind, name, g.issuers(in)); err != nil {
 			return err
 		}
 	}

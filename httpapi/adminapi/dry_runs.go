@@ -13,6 +13,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/apis/accesschange"
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -74,11 +75,13 @@ type Fork struct {
 	Writes   *accesschange.Writes // since then
 }
 
-// DryRuns holds the open dry runs of a node (ADR 42). All fields but MaxBytes are required.
+// DryRuns holds the open dry runs of a node (ADR 42). Fork, View and Callers are required.
 // It is safe for concurrent use.
 type DryRuns struct {
 	// IsInFork says that the API itself serves a dry run, whose state cannot be copied again.
 	IsInFork bool
+	// ForkWrites belongs to that dry run.
+	ForkWrites *accesschange.Writes
 	// Fork copies the node's current state. The copy calls admit before each write.
 	Fork    func(ctx context.Context, admit func() error) (*Fork, error)
 	View    state.ViewFunc
@@ -178,8 +181,9 @@ func (a *api) deleteDryRun(r *request) error {
 	return httpapi.NoContentOr(r.RequestCtx, nil)
 }
 
-// tryCommand returns who would lose or gain an API by c, or the error that committing it would cause.
-func (a *api) tryCommand(r *request, c command.Command) (*accesschange.Report, error) {
+// tryCommand returns who would lose or gain an API by c, or the error that committing it would cause. known lists what
+// the handler has found to need a yes.
+func (a *api) tryCommand(r *request, c command.Command, known ...accesschange.Confirmation) (*accesschange.Report, error) {
 	run, err := a.DryRuns.start(r.ctx, r.tenant, r.caller)
 	if err != nil {
 		return nil, err
@@ -187,6 +191,10 @@ func (a *api) tryCommand(r *request, c command.Command) (*accesschange.Report, e
 	defer a.DryRuns.end(run.tenant, run.id)
 	if err := run.Propose.Commit(r.ctx, c); err != nil {
 		return nil, err
+	}
+
+	for _, confirmation := range known {
+		run.Writes.Confirm(confirmation)
 	}
 	return a.DryRuns.findAccessChanges(r.ctx, run, r.caller)
 }
@@ -261,7 +269,7 @@ func (d *DryRuns) Run(ctx context.Context) {
 // Divert changes the routes that a dry run can reach, so that a request which names one, or asks for one, goes to its handlers.
 func (d *DryRuns) Divert(routes []httpapi.Route) {
 	for i, route := range routes {
-		mayJoin, mayTry := slices.Contains(dryRunPaths, strings.TrimSuffix(route.Path, "/{id}")), changesAccess(route.Method, route.Path)
+		mayJoin, mayTry := slices.Contains(dryRunPaths, strings.TrimSuffix(route.Path, "/{id}")), canBeTried(route.Method, route.Path)
 		if !mayJoin && !mayTry {
 			continue
 		}
@@ -306,7 +314,7 @@ func (d *DryRuns) findCaller(c *fasthttp.RequestCtx, freshness state.Freshness) 
 		return nil, nil, err
 	}
 	if caller == nil {
-		return nil, nil, errToken
+		return nil, nil, refuseToken(d.Callers.Introspector, v, presented)
 	}
 	if err := caller.CheckNetwork(c); err != nil { // before a fork is made for it
 		return nil, nil, err
@@ -328,13 +336,26 @@ func (d *DryRuns) serve(c *fasthttp.RequestCtx, route *httpapi.Route) error {
 		return errNoDryRun
 	}
 	c.QueryArgs().Del(dryRunParam)
+	isPruning := route.Method == "DELETE" && !strings.HasPrefix(route.Path, "/admin/v1/ownerships") && !run.deletesOwnCopy(c, route)
 	if err := run.serve(c, route); err != nil {
 		return err
+	}
+	if isPruning { // files name no deletion
+		run.Writes.Confirm(accesschange.Confirmation{Reason: accesschange.Pruned, Count: 1})
 	}
 	if caller.IsReader() && route.Method != "GET" {
 		return access.HideGeneratedSecrets(c)
 	}
 	return nil
+}
+
+// deletesOwnCopy reports whether a deletion is that of a subscription which the dry run has only just copied to a new version.
+func (run *dryRun) deletesOwnCopy(c *fasthttp.RequestCtx, route *httpapi.Route) bool {
+	if route.Path != subscriptionsPath+"/{id}" {
+		return false
+	}
+	_, err := applications.FindSubscription(run.Original, httpapi.TenantID(c), httpapi.PathParam(c, "id"))
+	return errors.Is(err, command.NotFound)
 }
 
 // serve passes a request to the fork's handler for the route.

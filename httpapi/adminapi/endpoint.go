@@ -11,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -53,6 +54,7 @@ type request struct {
 	tenant    string
 	query     httpapi.Values
 	now       func() time.Time
+	trial     *accesschange.Writes // nil unless it is part of a dry run
 
 	warnings   []string        // about parts of the body that were ignored
 	shownOnce  map[string]any  // generated secrets, which a collection adds to its response
@@ -69,7 +71,8 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 		NoView: true, // serve obtains the view, with its own timeout
 		Stream: e.stream, Poll: e.poll, Revokes: e.revokes, MaxBody: e.maxBody,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
-			return access.MapError(a.serve(&e, &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c), now: a.Now}))
+			r := &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c), now: a.Now, trial: a.DryRuns.ForkWrites}
+			return access.MapError(a.serve(&e, r))
 		},
 	}
 }

@@ -33,5 +33,13 @@ func (a *api) authenticateCaller(r *request, presented *tokens.Presented, fresh 
 			return caller, err
 		}
 	}
-	return nil, errToken
+	return nil, refuseToken(a.Introspector, r.view, presented)
+}
+
+// refuseToken returns the error for a token that stands for no caller.
+func refuseToken(introspector *tokens.Introspector, v *state.View, presented *tokens.Presented) error {
+	if cause := introspector.ExplainEndedIssuer(v, presented.Token); cause != "" {
+		return oauth.InvalidToken.Withf("%.400s; get a new one", cause)
+	}
+	return errToken
 }

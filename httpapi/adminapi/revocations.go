@@ -49,6 +49,8 @@ type revokeResponse struct {
 	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
 	Complete *bool             `json:"complete,omitempty"`
 
+	CurrentSecretCreatedAt int64 `json:"current_secret_created_at,omitempty"` // only after the end of a leaked secret
+
 	tenant string // whose tokens have ended, if not those of the request's tenant
 }
 

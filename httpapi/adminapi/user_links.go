@@ -5,6 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity/federation"
@@ -25,18 +26,23 @@ func (a *api) checkKeepsAccounts(r *request, old *state.IdentityProvider, in *pr
 		next.Id = federation.IDAfter(old, next)
 	}
 
-	isConfirmed, err := r.boolParam(cutOffParam)
-	if err != nil {
+	if _, err := r.boolParam(cutOffParam); err != nil {
 		return err
 	}
 	cut, err := a.Federation.FindCutOff(r.ctx, r.view, old, next)
 	if cut == nil {
 		return err
 	}
-	if isPossible := !cut.Moves || r.view.FollowsPeople(); isPossible && !isConfirmed { // otherwise the gate says what is missing
+	if !cut.Moves || r.view.FollowsPeople() { // otherwise the gate says what is missing
 		detail := cut.Consequence + "; to go on anyway, use the option " + cutOffParam
 		counts := map[string]any{"accounts": cut.Accounts, "disabled_accounts": cut.Disabled}
-		return httpapi.NewProblemWith(fasthttp.StatusConflict, "cuts_off_accounts", cut.Field, detail, counts)
+		c := accesschange.Confirmation{
+			Reason: accesschange.CutsOffAccounts, Kind: state.BinIdentityProvider, Name: old.GetName(), About: cut.Field, Count: cut.Accounts,
+			Option: cutOffParam, Detail: cut.Consequence,
+		}
+		if err := r.requireOption(c, httpapi.NewProblemWith(fasthttp.StatusConflict, c.Reason, cut.Field, detail, counts)); err != nil {
+			return err
+		}
 	}
 	in.movesAccounts = cut.Moves
 	r.warnings = []string{cut.Consequence}

@@ -341,6 +341,8 @@ type keyRevocation struct {
 	access.ExternalRevocations
 	*receipt
 	Error string `json:"error,omitempty"`
+
+	CurrentSecretCreatedAt int64 `json:"current_secret_created_at,omitempty"` // only after the end of a leaked secret
 }
 
 func (a *api) revokeTokens(r *request) error {
@@ -367,6 +369,9 @@ func (a *api) endLeakedSecret(r *request) error {
 	}
 
 	done := new(keyRevocation)
+	if secrets, _ := a.Applications.ListSecrets(r.ctx, r.view, r.developer, r.applicationID(), r.keyID()); len(secrets) > 0 {
+		done.CurrentSecretCreatedAt = secrets[0].CreatedAt.Unix() // the old one has ended, even if this cannot be read
+	}
 	if timeout != 0 {
 		done.receipt = a.awaitReceipt(r, result, start, timeout)
 	}

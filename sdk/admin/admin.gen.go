@@ -300,7 +300,7 @@ type APIImport struct {
 
 // APIImportReport defines model for APIImportReport.
 type APIImportReport struct {
-	// AccessChanges The applications and clients that lose or gain an API. Users are not listed
+	// AccessChanges The applications and clients that lose or gain an API, and what needs a yes. Users are not listed
 	AccessChanges AccessChanges `json:"access_changes,omitzero"`
 	Changes       []APIChange   `json:"changes"`
 
@@ -656,20 +656,23 @@ type AccessChangeList struct {
 	Items []AccessChange `json:"items"`
 }
 
-// AccessChanges The applications and clients that lose or gain an API. Users are not listed
+// AccessChanges The applications and clients that lose or gain an API, and what needs a yes. Users are not listed
 type AccessChanges struct {
 	// CannotMove If the write deprecates an API or moves its sunset, those of its callers whom its newest version would refuse
 	CannotMove AccessChangeList `json:"cannot_move,omitzero"`
 
 	// ClearedDefaults Those whose `default_audience` is cleared, because its last API is deleted. An item that names nobody stands for the tenant
 	ClearedDefaults AccessChangeList `json:"cleared_defaults,omitzero"`
-	Gains           AccessChangeList `json:"gains"`
+
+	// Confirmations All effects that go beyond what the write names. The command line and the portal ask if there is one. Nodes of format 2 leave it out
+	Confirmations []NeededConfirmation `json:"confirmations,omitzero"`
+	Gains         AccessChangeList     `json:"gains"`
 
 	// Incomplete There were too many callers to compare them all
 	Incomplete bool             `json:"incomplete"`
 	Loses      AccessChangeList `json:"loses"`
 
-	// NeedsConfirmation Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`
+	// NeedsConfirmation `confirmations` has an entry
 	NeedsConfirmation bool `json:"needs_confirmation"`
 }
 
@@ -2709,7 +2712,7 @@ type DiscoveredKeyManager struct {
 
 // DryRunResult defines model for DryRunResult.
 type DryRunResult struct {
-	// AccessChanges The applications and clients that lose or gain an API. Users are not listed
+	// AccessChanges The applications and clients that lose or gain an API, and what needs a yes. Users are not listed
 	AccessChanges AccessChanges `json:"access_changes"`
 }
 
@@ -3803,6 +3806,34 @@ type ModelUsage struct {
 	OutputTokens int64  `json:"output_tokens"`
 }
 
+// NeededConfirmation defines model for NeededConfirmation.
+type NeededConfirmation struct {
+	// About What the reason refers to, such as an operation, a setting or another API
+	About string `json:"about,omitzero"`
+
+	// Count Of the callers, accounts or records. `loses` and `gains` name the callers
+	Count *int `json:"count,omitzero"`
+
+	// Detail All this in an English sentence
+	Detail string `json:"detail"`
+	Effect string `json:"effect"`
+
+	// Kind Of the record concerned, such as `api` or `identity-provider`
+	Kind string `json:"kind,omitzero"`
+
+	// Name Of that record. Without it, the entry stands for those that the caller may not see, or for those after the first 20
+	Name string `json:"name,omitzero"`
+
+	// Option The query parameter that the real write needs, with the value `true`
+	Option string `json:"option,omitzero"`
+
+	// Reason Later releases may add more, so show `detail` for one that you do not know
+	Reason string `json:"reason"`
+
+	// Tenant Only if it is not that of the request
+	Tenant string `json:"tenant,omitzero"`
+}
+
 // NotifyCredential defines model for NotifyCredential.
 type NotifyCredential struct {
 	// Credential Included only in this response
@@ -4312,6 +4343,9 @@ type Restored struct {
 type Revocation struct {
 	// Complete Every recorded gateway process has confirmed the revocation, has signed off or has closed, and none may have a connection of the tokens open, and `not_ended` is empty
 	Complete *bool `json:"complete,omitzero"`
+
+	// CurrentSecretCreatedAt After `end-leaked-secret`: when the secret was made that still works
+	CurrentSecretCreatedAt *int64 `json:"current_secret_created_at,omitzero"`
 
 	// Ended What ends at other key managers
 	Ended []ExternalRevocation `json:"ended,omitzero"`

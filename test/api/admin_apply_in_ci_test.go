@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
@@ -42,4 +43,38 @@ func TestAJobAppliesFilesWithoutAStoredSecret(t *testing.T) {
 
 	ask(200, "push", "keyraft:admin").expectCLI(0, "apply", "-f", files, "--yes")
 	assert.Equal(t, "No changes: the cluster matches the files.\n", review.expectCLI(0, "apply", "-f", files, "--dry-run"))
+}
+
+func TestAKeyManagerForAJobsIssuerListsTheJobAndItsCallsSayWhy(t *testing.T) {
+	t.Parallel()
+	s, ci := newFixture(t), testpeer.NewIssuer(t, "ci", "ci_.+")
+	s.createMachine("job", object{"scope": "keyraft:admin"})
+	s.create("trusted-issuers", object{
+		"name": "builds", "issuer": ci.URL, "client_id": "job", "jwks_uri": ci.URL + "/jwks", "bound_claims": object{"repository": "acme"},
+	})
+	ask := func(status int) Response {
+		jwt := ci.Token("k1", object{"sub": "repo:acme", "aud": s.issuer, "repository": "acme"})
+		return s.As("").Await(status, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "scope", "keyraft:admin",
+			"client_assertion", jwt, "client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"))
+	}
+	listReasons := func(method, target string, body any) (reasons []string) {
+		for _, c := range s.tryWrite(method, target, body).Confirmations {
+			reasons = append(reasons, c.Reason+" "+c.Name+" "+c.About)
+		}
+		return reasons
+	}
+	job := s.As("Bearer " + ask(200).Field("access_token"))
+
+	manager := ci.KeyManager(object{"order": 1, "kind": "reference", "value": "ci_"})
+	assert.Equal(t, []string{"issuer_tokens_end builds job"}, listReasons("POST", "/admin/v1/key-managers", manager))
+	s.create("key-managers", manager)
+	const cause = "revoked when the key manager ci, which has the issuer of its JWT, was added"
+	assert.Contains(t, job.Expect(401, "GET", "/admin/v1/apis", nil).Body, cause)
+	assert.Contains(t, job.Expect(401, "POST", "/admin/v1/apis?dry_run=true", object{"name": "stock"}).Body, cause)
+	s.As("Bearer "+ask(200).Field("access_token")).Expect(200, "GET", "/admin/v1/apis", nil)
+
+	introspects := object{"self_validate_jwt": false}
+	assert.Contains(t, listReasons("PATCH", "/admin/v1/key-managers/ci", introspects), "issuer_is_managed builds ci")
+	s.Await(200, "PATCH", "/admin/v1/key-managers/ci", introspects)
+	assert.Contains(t, ask(401).Body, "its issuer is also the key manager ci")
 }

@@ -5,11 +5,14 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // listEntries returns the IDs of the bin's entries of one kind.
@@ -165,6 +168,35 @@ func TestAnAPIInTheBinKeepsItsRequestsFromOthers(t *testing.T) {
 	s.Await(204, "DELETE", "/admin/v1/apis/pay2?purge=true", nil)
 	s.Await(204, "DELETE", "/admin/v1/bin/"+s.listEntries("api")[0], nil)
 	assert.Equal(t, "blog /v1/x ", s.getAtHost(proxy, "pay.example"))
+}
+
+func TestAnAPIThatKeepsAPathClosedDoesNotExpire(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	backend := startBackend(t, "web")
+	s.create("apis", object{"name": "admin", "context": "/manage", "backend": backend + "/admin"})
+	s.create("apis", object{"name": "alone", "context": "/alone", "backend": "http://alone.internal"})
+	for _, name := range []string{"admin", "alone"} {
+		s.Await(204, "DELETE", "/admin/v1/apis/"+name, nil)
+	}
+	public := []object{{"path": "/*", "public": true}}
+	s.create("apis", object{"name": "site", "context": "/site", "backend": backend + "/", "operations": public})
+
+	s.clock.putForward((state.BinRetention + 3600) * time.Second)
+	var left []any
+	require.True(t, testwait.Poll(func() bool {
+		left, _ = s.Send("GET", "/admin/v1/bin", nil).JSON["items"].([]any)
+		return len(left) == 1
+	}), "the bin has %v", left)
+	assert.Equal(t, "admin", left[0].(object)["id"])
+	assert.NotContains(t, left[0], "expires_at")
+
+	proxy := s.runGateway(map[string]string{"proxy-listen": "127.0.0.1:0", "allow-backend": backend})["proxy_listen"]
+	proxy.Await(200, "GET", "/site/index", nil)
+	assert.NotEqual(t, 200, proxy.Send("GET", "/site/admin/users", nil).Status)
+	s.Await(204, "DELETE", "/admin/v1/apis/admin?purge=true", nil)
+	s.awaitTenantReceipt()
+	proxy.Expect(200, "GET", "/site/admin/users", nil)
 }
 
 func TestTheNameOfADeletedAPIGivesItsRequestsToNoOtherAPI(t *testing.T) {

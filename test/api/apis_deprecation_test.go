@@ -159,7 +159,8 @@ func TestADeprecatedAPISaysSoInHeadersAndEndsAtItsSunset(t *testing.T) {
 	f.awaitTenantReceipt()
 	assert.NotContains(t, proxy.Expect(410, "GET", "/shop/1", nil).Body, "shop-v2")
 
-	f.expectCLI(0, "api", "update", "shop", "--deprecated=false")
+	f.expectCLI(1, "api", "update", "shop", "--deprecated=false") // it has ended, and would open again
+	f.expectCLI(0, "api", "update", "shop", "--deprecated=false", "--yes")
 	f.awaitTenantReceipt()
 	f.eachCall(func(what string, got Response) {
 		assert.Less(t, got.Status, 300, what)
@@ -240,18 +241,17 @@ func TestADeprecatedAPITakesNoNewSubscribers(t *testing.T) {
 	assert.Subset(t, dev.Await(200, "GET", "/devportal/v1/apis/shop", nil).JSON, object{"deprecated": true, "successor": "shop-v2"})
 }
 
-func TestOnlyASunsetThatComesNearerNeedsYes(t *testing.T) {
+func TestOnlyASunsetWithinAMonthNeedsYes(t *testing.T) {
 	t.Parallel()
 	f := newSunsetFixture(t)
 	f.expectCLI(0, "api", "deprecate", "shop")
 
 	got := f.runCLI("api", "deprecate", "shop", "--sunset", "2099-01-01")
-	assert.Equal(t, 1, got.code)
+	assert.Zero(t, got.code)
 	assert.Contains(t, got.err, `client "job" loses access to "shop": the API ends at its sunset`)
-	f.expectCLI(0, "api", "deprecate", "shop", "--sunset", "2099-01-01", "--yes")
 	f.expectCLI(0, "api", "update", "shop", "--sunset", "2100-01-01T00:00:00Z")
 	assert.EqualValues(t, farSunset, f.Await(200, "GET", deprecatedAPI, nil).JSON["sunset_at"])
-	f.expectCLI(1, "api", "update", "shop", "--sunset", "720h")
+	f.expectCLI(1, "api", "update", "shop", "--sunset", "700h")
 
 	for _, bad := range []object{{"deprecated": false}, {"sunset_at": farSunset * 1000}, {"sunset_at": -1}} {
 		assert.Equal(t, "sunset_at", f.Expect(400, "PATCH", deprecatedAPI, bad).Field("field"), bad)

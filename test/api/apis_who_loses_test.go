@@ -124,6 +124,11 @@ func withSecret(field string, value any) together {
 	return together{field: value, "connection": object{"client_secret": "s3cret"}}
 }
 
+// routineFields need no yes with the values that these tests give them, although callers are listed.
+var routineFields = []string{
+	"enabled", "backend", "backend_audience", "backend_timeout", "keep_host", "keep_origin", "address", "access_token_typ", "connection",
+}
+
 // change sets one field, and checks that the dry run has listed the caller of each call that no longer passes.
 func (f *lossFixture) change(scene lossScene, target, field string, value any) (listed map[string]bool, refused int) {
 	t, what := f.t, fmt.Sprintf("%s = %v", field, value)
@@ -145,7 +150,8 @@ func (f *lossFixture) change(scene lossScene, target, field string, value any) (
 	for _, e := range changes.Loses.Items {
 		listed[cmp.Or(e.ApplicationName, e.ClientID, "anybody")] = true
 	}
-	assert.Equal(t, len(listed) > 0 && field != "enabled", changes.NeedsConfirmation, what)
+	isLoss := func(c admin.NeededConfirmation) bool { return c.Effect == "loss" }
+	assert.Equal(t, len(listed) > 0 && !slices.Contains(routineFields, field), slices.ContainsFunc(changes.Confirmations, isLoss), what)
 
 	f.Await(200, "PATCH", target, patch)
 	f.awaitTenantReceipt()
@@ -234,7 +240,8 @@ func TestALowerRateForAddressesListsTheCallers(t *testing.T) {
 	t.Parallel()
 	s, _ := newDraftFixture(t, object{"operations": []object{ratedLogin(5)}})
 	needsConfirmation := func(operations ...object) bool {
-		return s.tryWrite("PATCH", draftedAPI, object{"operations": operations}).NeedsConfirmation
+		changes := s.tryWrite("PATCH", draftedAPI, object{"operations": operations})
+		return changes.NeedsConfirmation && changes.Loses.Count > 0
 	}
 	signUp := ratedLogin(1)
 	signUp["path"] = "/sign-up"

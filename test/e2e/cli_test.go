@@ -67,7 +67,7 @@ func TestCommandLine(t *testing.T) {
 	assert.Nil(t, m["client_secret"], "client get")
 	run(1, "client", "get", "nobody")
 	run(1, "api", "create", "mistyped", "--operation", "GET /*=raed")
-	run(0, "client", "update", "orders", "--replace-scope", "read", "--token-lifetime", "10m")
+	run(0, "client", "update", "orders", "--replace-scope", "read", "--token-lifetime", "10m", "--yes")
 	m = object("client", "get", "orders")
 	assert.Equal(t, "read", m["scope"], "after the update")
 	assert.Equal(t, 600.0, m["access_token_lifetime"], "after the update")

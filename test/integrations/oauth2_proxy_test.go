@@ -65,7 +65,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		g.runScript("keyraft scope delete groups --yes")
 		expectText(t, g.runScript("keyraft client get proxy"), "create the scope groups with the claim groups")
 		expectStatus(t, "alice", 403)
-		g.runScript(`keyraft client update proxy --replace-scope "openid email profile"`)
+		g.runScript(`keyraft client update proxy --replace-scope "openid email profile" --yes`)
 		v := g.newVisitor()
 		v.open(t, app)
 		expectText(t, v.at.Query().Get("error_description"), "create the scope groups with the claim groups")

@@ -108,7 +108,8 @@ func TestGuideOpenAI(t *testing.T) {
 // checkBudget compares the usage with what the libraries have seen, and then lowers the budget to that.
 func (g *guide) checkBudget() {
 	g.startHealthy("Start the model server", 8000, "/health")
-	g.runScript(`keyraft api update llama --operation "POST /chat/completions" --operation "POST /messages" --operation "POST /completions" \
+	g.runScript(`keyraft api update llama --yes \
+		--operation "POST /chat/completions" --operation "POST /messages" --operation "POST /completions" \
 		--operation "POST /responses" --operation "POST /embeddings"`)
 	g.runScript("keyraft client create --id barrier --name Barrier --secret-out barrier.secret")
 

@@ -122,7 +122,7 @@ func (p *proxyGuide) checkUpgrades() {
 		assert.Empty(t, sendRaw(t, base, "GET /orders/health", "", handshake()...).header.Get("Got-Upgrade"))
 	})
 
-	p.runScript(`keyraft api update orders --public "GET /health websocket"`)
+	p.runScript(`keyraft api update orders --public "GET /health websocket" --yes`)
 	defer p.runScript(`keyraft api update orders --public "GET /health" --yes`)
 	testwait.Within(p.t, patience, "the gateway knows the mark", func() bool {
 		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/validate?api=orders", "",

@@ -138,7 +138,7 @@ func (p *proxyGuide) assertThrottled(t *testing.T, base, token string) {
 // assertExhausted calls the API with grpc-go.
 func (p *proxyGuide) assertExhausted(t *testing.T, port int, token string) {
 	p.runScript(`keyraft api update orders --operation "GET /*=read" --operation "DELETE /*=admin" --public "GET /health" \
-		--operation "POST /List=read"`)
+		--operation "POST /List=read" --yes`)
 	conn, err := grpc.NewClient(p.addr(port), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()

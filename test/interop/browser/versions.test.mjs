@@ -38,7 +38,6 @@ test('drafts and versions', async (t) => {
     assert.deepEqual(await ada.main.locator('del, ins').allInnerTexts(), ['http://one.internal', 'http://two.internal'])
     await ada.picture('versions-01-draft')
     await ada.button('Confirm')
-    await ada.confirm('Save anyway') // a new backend may hit the subscriber
     await confirmed()
     assert.equal((await admin('GET', '/apis/maps')).backend, 'http://two.internal')
   })
@@ -61,18 +60,13 @@ test('drafts and versions', async (t) => {
     await ada.row('demo').waitFor()
   })
 
-  await t.test('the old version gets a sunset, after a question that names its subscriber', async () => {
+  await t.test('the old version gets a sunset, in a dialog that names its subscriber', async () => {
     await pia.go('/apis/maps', 'maps')
     await pia.button('Deprecate')
     await pia.field('Sunset').fill('2099-01-31T12:00')
     await pia.picture('versions-04-deprecate')
-    await pia.window.getByRole('dialog').getByRole('button', { name: 'Deprecate' }).click()
-
-    const question = pia.window.getByRole('dialog', { name: 'Who loses access?' })
-    await question.getByText('demo · maps: the API ends at its sunset').waitFor()
-    await pia.picture('versions-05-losses')
-    assert.equal((await admin('GET', '/apis/maps')).deprecated, undefined)
-    await question.getByRole('button', { name: /^End access on .*2099/ }).click()
+    await pia.dialog.getByText('demo · maps: the API ends at its sunset').waitFor()
+    await pia.confirm('Deprecate')
     await pia.main.getByText(/From .*2099.*, it refuses every call/).waitFor()
 
     await ada.go('/catalogue?api=maps', 'maps')

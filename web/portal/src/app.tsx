@@ -7,7 +7,7 @@ import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
 import { NoAccess } from './pages/no-access'
 import { SignIn } from './pages/sign-in'
-import { LossQuestion } from './parts/access-changes'
+import { WriteQuestion } from './parts/access-changes'
 import { useAct } from './parts/act'
 import { Brand } from './parts/brand'
 import { CheckReturn, checkReturnPath } from './parts/check-return'
@@ -74,7 +74,7 @@ export const App = () => {
             ) : kept?.signed_in ? (
               <SessionContext value={kept}>
                 <Shell who={kept} language={remember} />
-                <LossQuestion />
+                <WriteQuestion />
                 {!me && <EndedLogin onLogin={check} />}
               </SessionContext>
             ) : (

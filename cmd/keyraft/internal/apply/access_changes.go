@@ -46,7 +46,8 @@ var obstacles = map[string]string{
 	"operation_refused":   "it may not call ",
 }
 
-// DescribeAccess returns a line for each caller that loses or gains an API, without control characters. The zero value has none.
+// DescribeAccess returns a line for each caller that loses or gains an API, and then for each thing that needs a yes, without control
+// characters. The zero value has none.
 func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 	for _, e := range changes.Loses.Items {
 		lines = append(lines, describeLoss(e))
@@ -81,7 +82,27 @@ func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 	if changes.Incomplete {
 		lines = append(lines, "there are too many callers to compare them all, so more may lose or gain access")
 	}
+
+	for _, c := range changes.Confirmations {
+		lines = append(lines, "needs a yes: "+strings.ReplaceAll(formatPath(c.Detail), `\"`, `"`))
+	}
 	return lines
+}
+
+// addOptions adds to the path of a step's write the parameters that stand for a yes to what the dry run has listed about its object.
+func (p *Plan) addOptions(path string, s *Step) string {
+	for _, c := range p.AccessChanges.Confirmations {
+		isOfKind := strings.EqualFold(strings.ReplaceAll(c.Kind, "-", ""), s.kind.name)
+		if c.Option == "" || !isOfKind || c.Name != s.name || cmp.Or(c.Tenant, p.ExistingTenant()) != s.tenant {
+			continue
+		}
+		if strings.Contains(path, "?") {
+			path += "&" + c.Option + "=true"
+		} else {
+			path += "?" + c.Option + "=true"
+		}
+	}
+	return path
 }
 
 func describeLoss(e admin.AccessChange) string {

@@ -66,10 +66,7 @@ type Step struct {
 	discovers  bool     // the step takes the endpoints from its server
 	discovered object   // otherwise: what that server publishes; nil if unknown
 
-	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
 	declinesOwner bool // it creates an application, which would otherwise belong to the administrator's access token
-	discardsDraft bool // it changes an API in a way that discards its developer's draft
-	cutsOff       bool // it changes an identity provider in a way that may part people from their accounts
 	isCopy        bool // its subscription is one that a new version takes over from its predecessor
 
 	result *stored // the object once the step has written it
@@ -99,7 +96,7 @@ func newStep(action Action, t target) *Step {
 type Plan struct {
 	Owner string  `json:"owner,omitempty"`
 	Steps []*Step `json:"steps"`
-	// AccessChanges says who loses or gains an API by all steps together. The caller sets it after Rehearse.
+	// AccessChanges says who loses or gains an API by all steps together, and what needs a yes. The caller sets it after Rehearse.
 	AccessChanges admin.AccessChanges `json:"access_changes,omitzero"`
 
 	cluster    *cluster
@@ -492,43 +489,6 @@ func (p *Plan) MayEndAccess() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool {
 		return s.IsChange() && (s.Action != Create || s.kind.name == kindAPI)
 	})
-}
-
-// CountDeletions returns the number of existing objects that the plan deletes.
-func (p *Plan) CountDeletions() (n int) {
-	for _, s := range p.Steps {
-		if s.Action == Delete && !s.isCopy {
-			n++
-		}
-	}
-	return n
-}
-
-// PassesOverBin reports whether Rehearse has found that the plan creates anew what the bin has, and so forgets what that has revoked.
-func (p *Plan) PassesOverBin() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.passesOverBin })
-}
-
-// DiscardsDraft reports whether Rehearse has found that the plan discards the draft of an API's developer.
-func (p *Plan) DiscardsDraft() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.discardsDraft })
-}
-
-// CutsOffAccounts reports whether Rehearse has found that the plan may part the users of an identity provider from their accounts.
-func (p *Plan) CutsOffAccounts() bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.cutsOff })
-}
-
-// EndsRolesByName reports whether the plan takes roles_by_name from a provider or a trusted issuer, as a file does that lacks the member.
-func (p *Plan) EndsRolesByName() bool {
-	ends := func(c Change) bool { return c.Member == "roles_by_name" && c.From == true }
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Action == Update && slices.ContainsFunc(s.Changes, ends) })
-}
-
-// RemovesSunset reports whether the plan takes back the sunset of an API, which its subscribers have been told.
-func (p *Plan) RemovesSunset() bool {
-	removes := func(c Change) bool { return c.Member == "sunset_at" && !isEmpty(c.From) && isEmpty(c.To) }
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Action == Update && slices.ContainsFunc(s.Changes, removes) })
 }
 
 // ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. With onlyFiles, it leaves out

@@ -92,21 +92,6 @@ func (r *rehearsal) try(ctx context.Context, s *Step) error {
 	doubtful, restore := s.provideSecrets(r.lookupEnv)
 	defer restore()
 	err := r.trial.runStep(ctx, step)
-	if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "in_bin" {
-		s.noteBin()
-		step.passesOverBin = true
-		err = r.trial.runStep(ctx, step)
-	}
-	if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "discards_draft" {
-		s.discardsDraft = true // the server's warning says so
-		step.discardsDraft = true
-		err = r.trial.runStep(ctx, step)
-	}
-	if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "cuts_off_accounts" {
-		s.cutsOff = true // the server's warning says so
-		step.cutsOff = true
-		err = r.trial.runStep(ctx, step)
-	}
 
 	refusal, _ := errors.AsType[*Refusal](err)
 	switch {
@@ -140,18 +125,6 @@ func (r *rehearsal) try(ctx context.Context, s *Step) error {
 		r.problems = append(r.problems, step.explain(err).Error())
 	}
 	return nil
-}
-
-// noteBin lets the step create its object beside a deleted one with the same issuer, and says what that forgets.
-func (s *Step) noteBin() {
-	s.passesOverBin = true
-	if s.kind.name == kindKeyManager {
-		s.addNote("a deleted key manager in the bin has this issuer, and the new one gets none of its keys, blocks and revocations, " +
-			"so revoked tokens can pass again; to keep them, first run 'keyraft key-manager undelete'")
-		return
-	}
-	s.addNote("a deleted identity provider in the bin has this issuer, and its users get new accounts at the new one; " +
-		"to keep them, first run 'keyraft identity-provider undelete'")
 }
 
 // isIdle reports whether an update that ends in result leaves the object as it is. That happens if the file has a value in

@@ -98,9 +98,6 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 // isKnown, it does not read the object again.
 func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored, object, error) {
 	r := Request{Method: http.MethodPost, Path: s.kind.collectionPath(s.tenant)}
-	if s.passesOverBin {
-		r.Path += "?ignore_bin=true"
-	}
 	if s.declinesOwner {
 		r.Path += "?unowned=true"
 	}
@@ -130,12 +127,6 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 
 		sent = s.buildPatch(changes, s.send)
 		r = Request{Method: http.MethodPatch, Path: current.path, IfMatch: current.etag}
-		if s.discardsDraft {
-			r.Path += "?discard_draft=true"
-		}
-		if s.cutsOff {
-			r.Path += "?cut_off_accounts=true"
-		}
 		if s.kind.name == kindPolicy { // it has no PATCH
 			r.Method = http.MethodPut
 			r.Body = mergePatch(current.members, sent)
@@ -158,6 +149,7 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 		return result, sent, err
 	}
 
+	r.Path = p.addOptions(r.Path, s)
 	answer, err := p.cluster.call(ctx, r)
 	if err != nil {
 		return nil, nil, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -16,49 +15,67 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-var errNeedsYes = errors.New("callers may lose access, so this was not done; to do it anyway, add --yes")
+var errNeedsYes = errors.New("this needs a yes, so nothing was done; to do it anyway, add --yes")
 
-// reviewAccess tries a write in a dry run and prints who would lose or gain an API. It fails unless the write may go on. In a
-// terminal, it asks if somebody loses or if there is a question, which may be "".
-func (a *api) reviewAccess(ctx context.Context, op admin.Operation, question string) error {
-	trial := asDryRun(op)
+// review tries a write in a dry run, and shows who would lose or gain an API. If the server lists something that needs a yes, it gets
+// that or fails. It returns the request to send. question is asked in a terminal in any case, unless it is "".
+func (a *api) review(ctx context.Context, op admin.Operation, question string) (admin.Request, error) {
+	return a.reviewBy(ctx, asDryRun(op), op, question)
+}
+
+// reviewBy is review with the request that tries op.
+func (a *api) reviewBy(ctx context.Context, trial admin.Request, op admin.Operation, question string) (admin.Request, error) {
 	sender, isUrgent := *a, endsAccess(trial)
 	if isUrgent {
 		sender.io.RetryTimeout = 0
 	}
+
 	answer, err := sender.send(ctx, trial)
 	status := admin.StatusOf(err)
+	refusal, _ := errors.AsType[*apiError](err)
 	refused := status/100 == 4 && status != http.StatusTooManyRequests
-	mayBeInBin := trial.Query.Has("purge") && status == http.StatusNotFound
 	switch {
 	case err == nil:
-	case refused && (isUrgent || mayBeInBin):
+	case refused && isUrgent, refusal != nil && refusal.field == "dry_run": // a node of format 2 cannot try every write
 	case refused, !a.yes && !isUrgent:
-		return err
+		return admin.Request{}, err
 	default:
 		a.io.warn("warning: cannot tell who loses access: " + err.Error())
 	}
 
 	changes := accessChangesIn(answer)
 	a.io.warn(describeAccess(changes))
-	return a.confirmAccess(changes, question)
+	return withOptions(op, changes), a.confirmChanges(changes, question)
+}
+
+// withOptions returns the request with the parameters that stand for a yes to the confirmations.
+func withOptions(op admin.Operation, changes admin.AccessChanges) admin.Request {
+	r := op.Untyped()
+	for _, c := range changes.Confirmations {
+		if c.Option != "" {
+			r = withParameter(r, c.Option)
+		}
+	}
+	return r
 }
 
 // asDryRun returns the request that only tries a write.
-func asDryRun(op admin.Operation) admin.Request {
-	trial := op.Untyped()
-	query := url.Values{"dry_run": {"true"}}
-	maps.Copy(query, trial.Query)
-	trial.Query = query
-	return trial
+func asDryRun(op admin.Operation) admin.Request { return withParameter(op.Untyped(), "dry_run") }
+
+func withParameter(r admin.Request, name string) admin.Request {
+	query := url.Values{name: {"true"}}
+	maps.Copy(query, r.Query)
+	r.Query = query
+	return r
 }
 
-// runReviewed is run for a write that can cost callers an API. question may be "".
+// runReviewed is run for a write that may need a yes. question may be "".
 func (a *api) runReviewed(ctx context.Context, op admin.Operation, question string, show view) error {
-	if err := a.reviewAccess(ctx, op, question); err != nil {
+	r, err := a.review(ctx, op, question)
+	if err != nil {
 		return err
 	}
-	return a.run(ctx, op, show)
+	return a.run(ctx, r, show)
 }
 
 // runReviewedRequest is runRequest for such a write.
@@ -90,15 +107,12 @@ func endsAccess(r admin.Request) bool {
 	return disables || members.State == "blocked"
 }
 
-// confirmAccess is the end of reviewAccess, for changes that have been shown.
-func (a *api) confirmAccess(changes admin.AccessChanges, question string) error {
+// confirmChanges is the end of review, for changes that have been shown.
+func (a *api) confirmChanges(changes admin.AccessChanges, question string) error {
 	if changes.NeedsConfirmation && a.lacksYes() {
 		return errNeedsYes
 	}
-	if changes.Loses.Count > 0 {
-		question = strings.TrimSpace(fmt.Sprintf("%s\nCallers that may lose access: %d.", question, changes.Loses.Count))
-	}
-	if question == "" {
+	if !changes.NeedsConfirmation && question == "" {
 		return nil
 	}
 	return new(confirmation).confirm(a.io, question)

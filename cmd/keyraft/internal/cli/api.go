@@ -47,7 +47,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"WAITS FOR", "unconfirmed", formatWaiting},
 		},
 		warning: "Gateways will refuse every token for this API.",
-		flags:   addAPIFlags, more: setAPIFields, changesAccess: allWrites, nextStep: suggestSubscription, notice: suggestConfirmation,
+		flags:   addAPIFlags, more: setAPIFields, reviewed: allWrites, nextStep: suggestSubscription, notice: suggestConfirmation,
 	}
 
 	cmd := kind.buildCommand(dial)
@@ -76,10 +76,7 @@ are copied once, when it comes into force. The old version and its callers stay 
 		members["name"] = args[1]
 
 		r := admin.Request{Method: "POST", Path: kind.itemPath(args[0]) + "/versions", Body: members}
-		if err := kind.review(cmd.Context(), api, args[1], r, ""); err != nil {
-			return err
-		}
-		return api.run(cmd.Context(), r, kind.printRecord)
+		return api.runReviewed(cmd.Context(), r, "", kind.printRecord)
 	})
 	return cmd
 }

@@ -26,7 +26,7 @@ In a script, look with --dry-run first, and pass on the --generation that it pri
 The command also creates the scopes at the other key managers, and prepares the keys of all
 subscribers there. At a global key manager, every API needs that, and only an operator may confirm.
 You can repeat it for any API. The exit code is 1 if something is left to do.`,
-		Example: "  keyraft api confirm orders\n  keyraft api confirm orders --dry-run\n  keyraft api confirm orders --generation 412 --yes",
+		Example: "  keyraft api confirm orders\n  keyraft api confirm orders --dry-run\n  keyraft api confirm orders --generation 412",
 		Args:    requireArgs("NAME"),
 	}
 	cmd.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -57,10 +57,7 @@ You can repeat it for any API. The exit code is 1 if something is left to do.`,
 			api.io.warn(question)
 		}
 
-		if err := api.reviewAccess(cmd.Context(), confirm, question); err != nil {
-			return err
-		}
-		return api.run(cmd.Context(), confirm, asConfirmed(args[0]))
+		return api.runReviewed(cmd.Context(), confirm, question, asConfirmed(args[0]))
 	})
 	f := cmd.Flags()
 	f.StringSliceVar(&managers, "key-manager", nil, "key managers whose scopes to create; by default, all that it accepts and you administer (key_managers)")

@@ -41,7 +41,7 @@ func TestAScriptDiscardsADraftOnlyWithYes(t *testing.T) {
 	assert.Equal(t, "the API orders is confirmed\n", root.line(0, "api confirm orders").out)
 
 	ann.line(0, "api update orders --context /moved")
-	root.line(1, "api update orders --address https://orders.example").says("discard the developer's draft, which changes context", "--yes")
+	root.line(1, "api update orders --address https://orders.example").says("discards the developer's draft", "which changes context", "--yes")
 	assert.Equal(t, "/moved", ann.object("api get orders")["context"])
 	root.line(0, "api update orders --address https://orders.example --yes")
 	assert.Equal(t, "/orders", ann.object("api get orders")["context"])
@@ -49,7 +49,7 @@ func TestAScriptDiscardsADraftOnlyWithYes(t *testing.T) {
 	ann.line(0, "api update orders --context /moved")
 	const file = "{kind: API, name: orders, spec: {owner: ann, context: /orders, address: 'https://tea.example'}}"
 	root.apply(3, file, "--dry-run").says("discards the draft")
-	root.apply(1, file).says("discards a developer's draft", "--yes")
+	root.apply(1, file).says("discards the developer's draft", "--yes")
 	assert.Equal(t, "/moved", ann.object("api get orders")["context"])
 	root.apply(0, file, "--yes")
 	assert.Equal(t, "/orders", ann.object("api get orders")["context"])

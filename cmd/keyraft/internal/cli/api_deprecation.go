@@ -22,7 +22,7 @@ func newAPIDeprecateCommand(kind resourceKind, dial dialer) *cobra.Command {
 headers, in the portal and by mail. From its sunset on, gateways answer 410. The command lists
 the callers whom the newest version would refuse; repeat it to see who is left. To take it back,
 run 'keyraft api update NAME --deprecated=false'.`,
-		Example: "  keyraft api deprecate orders\n  keyraft api deprecate orders --sunset 2030-01-31 --yes", Args: requireArgs("NAME"),
+		Example: "  keyraft api deprecate orders\n  keyraft api deprecate orders --sunset 2030-01-31", Args: requireArgs("NAME"),
 	}
 	cmd.Flags().String("sunset", "", sunsetHelp)
 	cmd.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {

@@ -85,28 +85,22 @@ administrator's import stops at an API that belongs to a developer.`,
 	return cmd
 }
 
-// importAPI sends an import, and says who loses or gains the API. Without --yes, it first finds that out in a dry run.
+// importAPI is runReviewed for an import, whose dry run is a member of its body.
 func (a *api) importAPI(ctx context.Context, members map[string]any) (json.RawMessage, error) {
-	call, triesFirst := admin.ImportAPI(admin.APIImport{}), !a.yes && members["dry_run"] != true
-	if triesFirst {
-		trial := maps.Clone(members)
-		trial["dry_run"] = true
-		answer, err := a.send(ctx, call.WithBody(trial))
-		changes := accessChangesIn(answer)
-		a.io.warn(describeAccess(changes))
-		if err != nil {
-			return nil, err
-		}
-		if err := a.confirmAccess(changes, ""); err != nil {
-			return nil, err
-		}
+	call := admin.ImportAPI(admin.APIImport{})
+	if members["dry_run"] == true {
+		answer, err := a.send(ctx, call.WithBody(members))
+		a.io.warn(describeAccess(accessChangesIn(answer)))
+		return answer, err
 	}
 
-	answer, err := a.send(ctx, call.WithBody(members))
-	if !triesFirst {
-		a.io.warn(describeAccess(accessChangesIn(answer)))
+	trial := maps.Clone(members)
+	trial["dry_run"] = true
+	r, err := a.reviewBy(ctx, call.WithBody(trial).Untyped(), call.WithBody(members), "")
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+	return a.send(ctx, r)
 }
 
 // readAPIDocument reads a file, or the api.yaml in a project's folder, with the files that it refers to.

@@ -14,7 +14,7 @@ import (
 // newAPIKeyCommand builds "keyraft api-key", which manages the API keys of applications.
 func newAPIKeyCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("api-key", "Manage the API keys with which applications call APIs", "  keyraft api-key create Shop",
-		newAPIKeyCreateCommand(dial), newAPIKeyListCommand(dial), newAPIKeyRegenerateCommand(c, dial), newAPIKeyRevokeCommand(c, dial))
+		newAPIKeyCreateCommand(dial), newAPIKeyListCommand(dial), newAPIKeyRegenerateCommand(c, dial), newAPIKeyRevokeCommand(dial))
 	cmd.Long = `Manage the API keys with which applications call APIs.
 
 --token accepts a developer's access token with the scope keyraft:applications, or an admin
@@ -110,8 +110,7 @@ func newAPIKeyRegenerateCommand(c console, dial dialer) *cobra.Command {
 	return cmd
 }
 
-func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
-	var prompt confirmation
+func newAPIKeyRevokeCommand(dial dialer) *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:     "revoke APPLICATION API-KEY",
@@ -127,14 +126,10 @@ func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
 			if req.Query, err = wait.buildQuery(); err != nil {
 				return nil, err
 			}
-			if err := prompt.confirm(c, "The key stops working at once. This cannot be undone."); err != nil {
-				return nil, err
-			}
 			return req, nil
 		}, wait.asReceiptOr("revoked")),
 	}
 	wait.add(cmd)
-	prompt.add(cmd)
 	return cmd
 }
 

@@ -190,7 +190,7 @@ func newApplicationDeleteCommand(dial dialer) *cobra.Command {
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			const consequence = "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager. " +
 				"Its keys at other key managers do not come back if you undelete it."
-			return api.deleteCaller(cmd, state.BinApplication, args[0], consequence)
+			return api.deleteToBin(cmd, state.BinApplication, args[0], nil, consequence)
 		}),
 	}
 }

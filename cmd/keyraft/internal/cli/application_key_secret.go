@@ -76,46 +76,17 @@ func (r *keyRotation) run(ctx context.Context, api *api, application, key string
 		return api.run(ctx, replace, show)
 	}
 
-	if err := api.confirmKeyRotation(ctx, application, key, r.keep); err != nil {
-		return err
-	}
 	if needsTwoSecrets {
 		add.Body = body
-		return api.run(ctx, add, show)
+		return api.runReviewed(ctx, add, "", show)
 	}
-	if err := api.run(ctx, add, show); codeOf(err) != "not_supported" {
+	if err := api.runReviewed(ctx, add, "", show); codeOf(err) != "not_supported" {
 		return err
 	}
 	if err := api.run(ctx, replace, show); err != nil {
 		return err
 	}
 	api.io.warn("This key manager cannot overlap two secrets, so expect the previous one to have ended. Deploy the new one now.")
-	return nil
-}
-
-// confirmKeyRotation is confirmClientRotation for a key.
-func (a *api) confirmKeyRotation(ctx context.Context, application, key string, keep *string) error {
-	if a.yes || endsAtOnce(keep) {
-		return nil
-	}
-
-	var secrets struct {
-		Items []struct {
-			ExpiresAt int64 `json:"expires_at"`
-		}
-	}
-	switch err := a.sendAs(ctx, applicationRequest("GET", nil, application, "keys", key, "secrets"), &secrets); {
-	case codeOf(err) == "not_supported": // the key has only one
-		return nil
-	case err != nil:
-		return err
-	}
-
-	for _, previous := range secrets.Items[min(1, len(secrets.Items)):] {
-		if previous.ExpiresAt == 0 || previous.ExpiresAt > time.Now().Unix() {
-			return a.confirmEndOfPreviousSecret()
-		}
-	}
 	return nil
 }
 

@@ -37,8 +37,8 @@ func newApplyCommand(c console, dial dialer) *cobra.Command {
 the changes in a dry run on the server, shows them, and then makes them.
 A document means the whole object: what it leaves out goes back to its default, except
 secrets, a disabling, a block, a stop, and what discovery or a check has filled in.
-The plan lists who loses or gains an API, and a script needs --yes if somebody loses, or if
---prune deletes something.
+The plan lists who loses or gains an API, and what needs a yes: a loss, an opening, or a
+deletion by --prune. A script then needs --yes.
 'keyraft export' writes such files from a cluster.
 
 Kinds: ` + strings.Join(apply.Kinds(), ", ") + `.
@@ -156,7 +156,7 @@ func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply
 	if lacksRoom && !flags.dryRun { // a real run does without
 		cmd.PrintErrln("warning: the server has not checked this plan: " + err.Error())
 		if plan.MayEndAccess() && api.lacksYes() {
-			return nil, errors.New("nobody can tell whether callers would lose access; to go on anyway, add --yes")
+			return nil, errors.New("nobody can tell whether callers would lose or gain access; to go on anyway, add --yes")
 		}
 		return plan, nil
 	}
@@ -187,31 +187,8 @@ func (a *api) rehearse(ctx context.Context, plan *apply.Plan) error {
 // runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.
 func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	total, out := plan.CountChanges(), a.out
-	if plan.PassesOverBin() && a.lacksYes() {
-		return errors.New("the plan forgets what a record in the bin holds, so nothing was done; undelete that, or add --yes")
-	}
-	if n := plan.CountDeletions(); n > 0 && a.lacksYes() {
-		return fmt.Errorf("the plan deletes %d of the cluster's objects, so nothing was done; if that is meant, add --yes", n)
-	}
-	if plan.DiscardsDraft() && a.lacksYes() {
-		return errors.New("the plan discards a developer's draft, so nothing was done; confirm or withdraw that, or add --yes")
-	}
-	if plan.CutsOffAccounts() && a.lacksYes() {
-		return errors.New("the plan may cut people off from their accounts, so nothing was done; if that is meant, add --yes")
-	}
-	if plan.EndsRolesByName() && a.lacksYes() {
-		return errors.New("the plan ends roles_by_name, by which users may lose roles, so nothing was done; " +
-			"add 'roles_by_name: true' to the file, or add --yes")
-	}
-	if plan.RemovesSunset() && a.lacksYes() {
-		return errors.New("the plan removes a sunset that subscribers have been told, so nothing was done; " +
-			"add deprecated and sunset_at to the file, or add --yes")
-	}
-	if plan.OpensSignUp() && a.lacksYes() {
-		return errSignUpNeedsYes
-	}
 	if total > 0 {
-		if err := a.confirmAccess(plan.AccessChanges, fmt.Sprintf("This changes %d of the cluster's objects.", total)); err != nil {
+		if err := a.confirmChanges(plan.AccessChanges, fmt.Sprintf("This changes %d of the cluster's objects.", total)); err != nil {
 			return err
 		}
 	}
@@ -270,7 +247,7 @@ func (a *api) asCaller() apply.Caller {
 		var answer apply.Response
 		var err error
 		answer.Body, err = a.call(ctx, request{
-			method: r.Method, path: r.Path, body: r.Body, ifMatch: r.IfMatch, etag: &answer.ETag, isOfPlan: true,
+			method: r.Method, path: r.Path, body: r.Body, ifMatch: r.IfMatch, etag: &answer.ETag,
 		})
 		if refusal := new(apiError); errors.As(err, &refusal) {
 			err = &apply.Refusal{Status: refusal.status, Code: refusal.code, Field: refusal.field, Text: refusal.text}

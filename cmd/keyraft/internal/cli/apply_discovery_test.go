@@ -139,7 +139,7 @@ func TestAFileWritesALimitAsTheCommandLineDoes(t *testing.T) {
 	e.apply(2, "{kind: Plan, name: gold, spec: {rate: 10/day}}").says("rate: write a number and a period, as in 100/second")
 }
 
-func TestAPlanNamesOtherCallersAndKeepsASunset(t *testing.T) {
+func TestAPlanNamesOtherCallersAndARemovedSunset(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
 	e.shortenOpenAPI(t)
@@ -154,7 +154,6 @@ func TestAPlanNamesOtherCallersAndKeepsASunset(t *testing.T) {
 	assert.NotContains(t, got.out, "matches the files")
 
 	e.Expect(200, "PATCH", "/admin/v1/apis/orders", `{"deprecated":true,"sunset_at":4102444800}`)
-	e.apply(1, files).says("removes a sunset", "--yes").wroteNothing()
-	e.apply(0, files, "--yes")
+	e.apply(0, files).says("clear sunset_at")
 	assert.NotContains(t, e.Expect(200, "GET", "/admin/v1/apis/orders", nil).Body, "sunset_at")
 }

@@ -94,7 +94,7 @@ Plan: 0 to create, 3 to update, 0 to delete, 0 unchanged.
 		return "{kind: TrustedIssuer, name: 'https://ci.example', spec: {jwks_uri: 'https://ci.example/keys', bound_claims: {" + claims + "}}}"
 	}
 	e.apply(0, issuer("repository: shop"))
-	e.apply(0, issuer("fork: false")).says(`set bound_claims.fork to "false"`, "clear bound_claims.repository")
+	e.apply(0, issuer("fork: false"), "--yes").says(`set bound_claims.fork to "false"`, "clear bound_claims.repository")
 	applyResult{t: e.t, text: e.Expect(200, "GET", "trusted-issuers", nil).Body}.says(`"bound_claims":{"fork":["false"]}`)
 
 	// The server changes this value. The dry run shows that sending it again changes nothing.

@@ -54,29 +54,25 @@ func newBinCommand(dial dialer) *cobra.Command {
 
 	cmd := newParentCommand("bin", "List deleted records, which you can undelete or purge", "  keyraft bin list", list,
 		newBinPurgeCommand(dial))
-	cmd.Long = `A deleted application, client, user or API stays in the bin for 30 days. A key manager or an
-identity provider stays until it is purged. 'keyraft KIND undelete NAME' brings one back, and
-'keyraft bin purge ENTRY' erases it. See docs/operate/undo-a-deletion.md.`
+	cmd.Long = `A deleted application, client, user or API stays in the bin for 30 days. A key manager, an
+identity provider, and from feature level 3 an API that keeps requests from another, stay until
+they are purged. 'keyraft KIND undelete NAME' brings one back, and 'keyraft bin purge ENTRY'
+erases it. See docs/operate/undo-a-deletion.md.`
 	addClientFlags(cmd)
 	return cmd
 }
 
 func newBinPurgeCommand(dial dialer) *cobra.Command {
-	var prompt confirmation
 	cmd := &cobra.Command{
 		Use: "purge ENTRY", Short: "Erase a deleted record for good",
 		Long:    "Erase a deleted record for good. ENTRY is what 'keyraft bin list' shows in that column. No record\nin use changes.",
 		Example: "  keyraft bin purge Y2xpZW50IDQyIGJpbGxpbmc --yes", Args: requireArgs("ENTRY"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			api.warnOfOpenedRoutes(cmd.Context(), args[0])
-			if err := prompt.insist(api.io, "This erases the deleted record, and cannot be undone."); err != nil {
-				return err
-			}
-
-			answer, err := api.send(cmd.Context(), admin.PurgeBinEntry(args[0]).Request)
+			const question = "This erases the deleted record."
+			answer, err := api.erase(cmd.Context(), admin.PurgeBinEntry(args[0]).Request, question)
 			if status := admin.StatusOf(err); status == http.StatusUnauthorized || status == http.StatusForbidden {
 				asDeveloper := admin.Request{Method: http.MethodDelete, Path: "/devportal/v1/bin/" + url.PathEscape(args[0])}
-				if own, errOwn := api.send(cmd.Context(), asDeveloper); admin.StatusOf(errOwn) != status {
+				if own, errOwn := api.erase(cmd.Context(), asDeveloper, question); admin.StatusOf(errOwn) != status {
 					answer, err = own, errOwn
 				}
 			}
@@ -86,21 +82,7 @@ func newBinPurgeCommand(dial dialer) *cobra.Command {
 			return api.printResult(answer, "purged "+args[0])
 		}),
 	}
-	prompt.add(cmd)
 	return cmd
-}
-
-// warnOfOpenedRoutes names the APIs that get further requests once an entry is purged.
-func (a *api) warnOfOpenedRoutes(ctx context.Context, entry string) {
-	// An application's developer may not list these, and the purge reports any other error.
-	_ = a.eachItem(ctx, binKind(state.BinAPI).listRequest(""), 0, func(item json.RawMessage) bool {
-		var record admin.DeletedRecord
-		_ = json.Unmarshal(item, &record) // what is no record matches nothing
-		if record.Entry == entry && len(record.Opens) > 0 {
-			a.io.warn("Once it is purged, its requests go to: " + oneLine(strings.Join(record.Opens, ", ")))
-		}
-		return record.Entry != entry
-	})
 }
 
 // addBinCommands adds the command undelete, and the flag --purge of delete, for each kind of record that the bin holds.
@@ -208,7 +190,7 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 				req.Query = url.Values{"entry": {entry}}
 			}
 			if k == state.BinAPI { // even a disabled one restricts its audiences
-				if err := api.reviewAccess(cmd.Context(), req, ""); err != nil {
+				if _, err := api.review(cmd.Context(), req, ""); err != nil {
 					return err
 				}
 			}
@@ -263,40 +245,15 @@ func isPurging(cmd *cobra.Command) bool {
 	return purges
 }
 
-const purgeOpensRoutes = "any API around this one gets its requests at once"
-
-// describeUndo returns the end of a deletion's question.
-func describeUndo(cmd *cobra.Command) string {
-	switch {
-	case !isPurging(cmd):
-		return ""
-	case cmd.Parent().Name() == state.BinKeyManager:
-		return " With --purge, this cannot be undone, and its revocations and blocks are forgotten: if you add its server again, " +
-			"revoked tokens can pass."
-	case cmd.Parent().Name() == state.BinAPI:
-		return " With --purge, this cannot be undone, and " + purgeOpensRoutes + "."
-	}
-	return " With --purge, this cannot be undone."
-}
-
-// deleteCaller is deleteToBin for an application or a client. It first lists the APIs that this loses.
-func (a *api) deleteCaller(cmd *cobra.Command, k binKind, id, consequence string) error {
-	req := k.deletionOf(id)
-	if isPurging(cmd) {
-		req.Query = url.Values{"purge": {"true"}}
-	}
-	if err := a.reviewAccess(cmd.Context(), req, consequence+describeUndo(cmd)); err != nil {
-		return err
-	}
-	return a.deleteToBin(cmd, k, id, nil)
-}
-
 // deleteToBin deletes or purges the record with this ID, and says how to undo that. query may be nil.
-func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Values) error {
+func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Values, question string) error {
 	ctx, req := cmd.Context(), k.deletionOf(id)
 	req.Query = query
 	if isPurging(cmd) {
-		return a.purge(cmd, k, req)
+		return a.purge(cmd, k, withParameter(req, "purge"), question)
+	}
+	if _, err := a.review(ctx, req, question); err != nil {
+		return err
 	}
 	if err := a.run(ctx, req, asResult("deleted "+typedArg(cmd, 0))); err != nil {
 		return err
@@ -307,24 +264,20 @@ func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Va
 	}
 
 	if opens := found[len(found)-1].Opens; len(opens) > 0 {
-		a.io.warn("Gateways refuse its requests while it is in the bin. After that, they go to: " + oneLine(strings.Join(opens, ", ")))
+		a.io.warn("Gateways refuse its requests while it is in the bin. Once it is purged, they go to: " + oneLine(strings.Join(opens, ", ")))
 	}
 	a.suggest(cmd, "To undo this: "+k.commandLine(cmd, "undelete", id))
 	return nil
 }
 
-// purge sends the deletion req with the option purge. If no record has that ID, it looks for the typed name in the bin.
-func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
-	if k == state.BinAPI && (a.yes || !a.io.Interactive) { // otherwise the question has said it
-		a.io.warn("With --purge, " + purgeOpensRoutes + ".")
-	}
-	if a.lacksYes() {
-		return errAlwaysNeedsYes
+// purge sends the deletion req, which has the option purge. If no record has that ID, it looks for the typed name in the bin.
+func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request, question string) error {
+	ctx, name := cmd.Context(), typedArg(cmd, 0)
+	if k == state.BinKeyManager {
+		question += " With --purge, its revocations and blocks are forgotten: if you add its server again, revoked tokens can pass."
 	}
 
-	ctx, name := cmd.Context(), typedArg(cmd, 0)
-	req.Query = url.Values{"purge": {"true"}, "force": req.Query["force"]}
-	answer, err := a.send(ctx, req)
+	answer, err := a.erase(ctx, req, question)
 	if admin.StatusOf(err) == http.StatusNotFound {
 		id, errName := a.resolveInBin(ctx, k, name)
 		if errName != nil {
@@ -334,7 +287,7 @@ func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
 			return err
 		}
 		req.Path = k.deletionOf(id).Path
-		answer, err = a.send(ctx, req)
+		answer, err = a.erase(ctx, req, question)
 	}
 	if err != nil {
 		return err
@@ -343,4 +296,15 @@ func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
 		cmd.PrintErrln("note: the bin still has an earlier " + k.noun() + " of this name; 'keyraft bin list' shows it")
 	}
 	return a.printResult(answer, "purged "+name)
+}
+
+// erase reviews a purge, and sends it.
+func (a *api) erase(ctx context.Context, req admin.Request, question string) (json.RawMessage, error) {
+	if _, err := a.review(ctx, req, question); err != nil {
+		return nil, err
+	}
+	if a.lacksYes() { // a node of format 2 lists no purge
+		return nil, errAlwaysNeedsYes
+	}
+	return a.send(ctx, req)
 }

@@ -37,5 +37,5 @@ func TestADeletionNamesWhatWillOpen(t *testing.T) {
 		e.run(0, "api", "create", name, "--context", "/v1", "--address", "https://"+name+".example/v1", "--backend", "https://"+name+".internal")
 	}
 
-	assert.Contains(t, e.run(0, "api", "delete", "pay", "--yes").text, "After that, they go to: blog")
+	assert.Contains(t, e.run(0, "api", "delete", "pay", "--yes").text, "Once it is purged, they go to: blog")
 }

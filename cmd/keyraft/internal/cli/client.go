@@ -20,7 +20,7 @@ func newClientCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("client", "Register and manage OAuth clients", "  keyraft client list",
 		newClientCreateCommand(c, dial), newClientListCommand(dial), newClientGetCommand(dial), newClientUpdateCommand(c, dial),
 		newClientApproveCommand(dial), newClientDeleteCommand(dial), newClientRotateSecretCommand(c, dial),
-		newClientUsageCommand(dial), newRegistrationTokenCommand(c, dial), newRegistrationPolicyCommand(c, dial))
+		newClientUsageCommand(dial), newRegistrationTokenCommand(dial), newRegistrationPolicyCommand(c, dial))
 	addClientFlags(cmd)
 	return cmd
 }
@@ -201,7 +201,6 @@ func newClientGetCommand(dial dialer) *cobra.Command {
 func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 	var f clientFlags
 	var replace bool
-	var chosen any // the secret that the update sets
 	build := func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 		members, err := f.requestFields(cmd, c)
 		if err != nil {
@@ -210,7 +209,6 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 		if len(members) == 0 {
 			return nil, usage.Errorf("nothing to change; set a field such as --scope, or use --file")
 		}
-		chosen = members["client_secret"]
 		if replace {
 			return admin.ReplaceClient(args[0], admin.ClientRegistration{}).WithBody(members), nil
 		}
@@ -231,12 +229,6 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 			api, err := dial(cmd)
 			if err != nil {
 				return err
-			}
-
-			if chosen != nil {
-				if err := api.confirmClientRotation(cmd.Context(), args[0], chosen, f.secret.keep); err != nil {
-					return err
-				}
 			}
 			return api.runReviewed(cmd.Context(), op, "", asResult("updated"))
 		},
@@ -292,7 +284,7 @@ deleted/ID instead, and cross-app rules that name it are disabled. It stays in t
 		Example: "  keyraft client delete orders\n  keyraft client delete orders --yes",
 		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.deleteCaller(cmd, state.BinClient, args[0], "Deleting "+typedArg(cmd, 0)+" revokes all its tokens.")
+			return api.deleteToBin(cmd, state.BinClient, args[0], nil, "Deleting "+typedArg(cmd, 0)+" revokes all its tokens.")
 		}),
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 // newRegistrationTokenCommand builds "keyraft client registration-token", which manages initial access tokens
 // (RFC 7591).
-func newRegistrationTokenCommand(c console, dial dialer) *cobra.Command {
+func newRegistrationTokenCommand(dial dialer) *cobra.Command {
 	return newParentCommand("registration-token", "Manage initial access tokens for dynamic client registration",
 		"  keyraft client registration-token create --uses 5",
-		newRegistrationTokenCreateCommand(dial), newRegistrationTokenListCommand(dial), newRegistrationTokenRevokeCommand(c, dial))
+		newRegistrationTokenCreateCommand(dial), newRegistrationTokenListCommand(dial), newRegistrationTokenRevokeCommand(dial))
 }
 
 func newRegistrationTokenCreateCommand(dial dialer) *cobra.Command {
@@ -66,21 +66,16 @@ func formatUsesLeft(value json.RawMessage) string {
 	return formatCell(value)
 }
 
-func newRegistrationTokenRevokeCommand(c console, dial dialer) *cobra.Command {
-	var prompt confirmation
+func newRegistrationTokenRevokeCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "revoke ID",
 		Short:   "Revoke an initial access token; clients registered with it are kept",
-		Example: "  keyraft client registration-token revoke V1StGXR8_Z5jdHi6\n  keyraft client registration-token revoke V1StGXR8_Z5jdHi6 --yes",
+		Example: "  keyraft client registration-token revoke V1StGXR8_Z5jdHi6",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := prompt.confirm(c, "No more clients can register with "+oneLine(args[0])+". Create a new token for anyone who still needs one."); err != nil {
-				return err
-			}
 			return api.run(cmd.Context(), admin.DeleteInitialAccessToken(args[0]), asResult("revoked "+args[0]))
 		}),
 	}
-	prompt.add(cmd)
 	return cmd
 }
 

@@ -101,13 +101,10 @@ already, nothing is rotated, so the command is safe to repeat.`,
 				return leak.rotateClient(cmd.Context(), api, args[0], call, f.chooseView(&out))
 			}
 
-			if err := api.confirmClientRotation(cmd.Context(), args[0], body["client_secret"], f.keep); err != nil {
-				return err
-			}
 			if len(body) == 0 {
 				call.Body = nil
 			}
-			return api.run(cmd.Context(), call, f.chooseView(&out))
+			return api.runReviewed(cmd.Context(), call, "", f.chooseView(&out))
 		}),
 	}
 	leak.add(cmd, "the current secret has leaked: end it now, and revoke its tokens; callers fail until they have the new one")
@@ -125,33 +122,6 @@ func endsAtOnce(keep *string) bool {
 	}
 	d, err := config.ParseDuration(*keep)
 	return err == nil && d == 0
-}
-
-// confirmClientRotation fails if a rotation would end a previous secret that still works, unless that is meant. chosen is the
-// secret to set, or nil.
-func (a *api) confirmClientRotation(ctx context.Context, id string, chosen any, keep *string) error {
-	if a.yes || endsAtOnce(keep) {
-		return nil
-	}
-
-	var client struct {
-		HasPrevious bool `json:"previous_secret_valid"`
-	}
-	if err := a.sendAs(ctx, admin.GetClient(id), &client); err != nil {
-		return err
-	}
-	if !client.HasPrevious {
-		return nil
-	}
-
-	isKept, err := a.isCurrentSecret(ctx, id, chosen)
-	if err != nil {
-		return err
-	}
-	if isKept {
-		return nil
-	}
-	return a.confirmEndOfPreviousSecret()
 }
 
 // isCurrentSecret reports whether choosing a secret would rotate nothing. chosen may be nil.
@@ -177,12 +147,4 @@ func (a *api) refuseCurrentSecret(ctx context.Context, id string, chosen any) er
 			"or if it has replaced the leaked one already, run 'keyraft client update %s --leaked'", shellWord(id))
 	}
 	return nil
-}
-
-func (a *api) confirmEndOfPreviousSecret() error {
-	if a.lacksYes() {
-		return errors.New("the previous secret still works and may be in use, and a rotation would end it, so nothing was changed; " +
-			"if no caller has it any more, add --yes")
-	}
-	return new(confirmation).confirm(a.io, "The previous secret still works, and may be in use. A new secret ends it at once.")
 }

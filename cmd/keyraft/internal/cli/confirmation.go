@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const yesHelp = "ask no questions; a script needs this only to restore, purge or discard a draft, or if callers may lose an API, a secret or an account"
+const yesHelp = "ask no questions; a script needs this only if callers lose something, if something closed opens, or if data is destroyed"
 
 var errAlwaysNeedsYes = errors.New("this cannot be undone, so nothing was changed; to do it anyway, add --yes")
 
@@ -30,7 +30,8 @@ func (prompt *confirmation) confirm(c console, consequence string) error {
 	if !prompt.isNeeded(c) {
 		return nil
 	}
-	if _, err := fmt.Fprintf(c.Err, "%s\nGo on? [y/N] ", consequence); err != nil {
+	c.warn(consequence)
+	if _, err := fmt.Fprint(c.Err, "Go on? [y/N] "); err != nil {
 		return fmt.Errorf("ask for confirmation: %w", err)
 	}
 	line, err := bufio.NewReader(io.LimitReader(c.In, 100)).ReadString('\n')

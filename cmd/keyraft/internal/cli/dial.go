@@ -260,8 +260,6 @@ func newTransport(cacert string) (*http.Transport, error) {
 
 // request describes one API call. body is sent as JSON unless form is set. If both are nil, no body is sent.
 type request struct {
-	isOfPlan bool // "keyraft apply" sends it, and has asked its questions before
-
 	method, path string // path below the tenant's root, with its query
 	body         any
 	form         url.Values

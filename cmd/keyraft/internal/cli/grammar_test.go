@@ -228,7 +228,7 @@ func TestListsChangeOnlyAsNamed(t *testing.T) {
 	assert.Equal(t, "["+prompts+" map[scopes:[x] tool:c]]", rules("--replace-tool c=x"))
 
 	e.line(0, "trusted-issuer create https://ci.example --jwks-uri https://ci.example/k --client-rule web:repository=shop")
-	e.line(0, "trusted-issuer update https://ci.example --client-rule web:ref=main").says("repository", "main")
+	e.line(0, "trusted-issuer update https://ci.example --client-rule web:ref=main --yes").says("repository", "main")
 
 	e.line(0, "key-manager permit resident --deny guest --create-missing")
 	e.line(0, "key-manager permit resident --deny intern --create-missing")

@@ -15,7 +15,7 @@ import (
 func newIdentityProviderCommand(dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "identity provider", use: "identity-provider", path: "/admin/v1/identity-providers",
-		schema:  admin.IdentityProviderMembers{},
+		schema: admin.IdentityProviderMembers{}, reviewed: allWrites,
 		example: "corp --issuer https://login.corp.example --client-id keyraft --client-secret-file corp.secret --provision",
 		fields: []resourceFlag{
 			{"kind", "kind", "oidc or saml; defaults to oidc", false},

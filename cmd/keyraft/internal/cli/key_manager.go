@@ -40,7 +40,7 @@ func keyManagers() resourceKind {
 			addPrivateKeyFlags(cmd, "connection.")
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
 		},
-		more: setKeyManagerFields, explain: explainKeyManagerChange, changesAccess: allWrites,
+		more: setKeyManagerFields, explain: explainKeyManagerChange, reviewed: allWrites,
 	}
 }
 
@@ -139,14 +139,15 @@ must say everything.`
 		members["name"] = args[0]
 		call := admin.CreateKeyManager(nil, admin.KeyManagerMembers{}).WithBody(members)
 		call.Query = creationQuery(cmd)
-		if err := keyManagers().review(cmd.Context(), api, args[0], call.Untyped(), ""); err != nil {
+		reviewed, err := keyManagers().review(cmd.Context(), api, args[0], call.Untyped(), "")
+		if err != nil {
 			return err
 		}
 
 		for _, w := range warnings {
 			cmd.PrintErrln("note: " + oneLine(w))
 		}
-		if err := api.run(cmd.Context(), call, asResult("created "+args[0])); err != nil {
+		if err := api.run(cmd.Context(), reviewed, asResult("created "+args[0])); err != nil {
 			return err
 		}
 		return offerCheck(c, cmd, api, args[0], *check)

@@ -292,7 +292,7 @@ func offerSettings(ctx context.Context, c console, api *api, name string, patch 
 		_, _ = fmt.Fprintln(c.Err, "nothing was saved; run these commands, or the check with --save; a script may also need --yes")
 		return false, nil
 	}
-	if err := api.reviewAccess(ctx, call, ""); err != nil {
+	if _, err := api.review(ctx, call, ""); err != nil {
 		return false, err
 	}
 	if _, err := api.send(ctx, call); err != nil {

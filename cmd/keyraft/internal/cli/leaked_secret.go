@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -65,8 +66,30 @@ func (f *leakFlags) addToUpdate(cmd *cobra.Command, dial dialer, keep **string, 
 		if err != nil {
 			return err
 		}
-		return printReceipt(api.out, answer, f.wait.isSet(), "")
+
+		note := describeEndedSecret(cmd, args, answer)
+		if api.out.json {
+			cmd.PrintErr(note)
+		}
+		return printReceipt(api.out, answer, f.wait.isSet(), note)
 	}
+}
+
+// describeEndedSecret says which secret an update with --leaked has ended. Nobody but the user knows which one has leaked.
+func describeEndedSecret(cmd *cobra.Command, args []string, answer json.RawMessage) string {
+	var done admin.Revocation
+	_ = json.Unmarshal(answer, &done) // printReceipt reports that
+	current := "The current secret"
+	if done.CurrentSecretCreatedAt != nil {
+		current += ", from " + time.Unix(*done.CurrentSecretCreatedAt, 0).UTC().Format(time.RFC3339) + ","
+	}
+
+	rotation := cmd.Parent().CommandPath() + " rotate-secret"
+	for i := range args {
+		rotation += " " + shellWord(typedArg(cmd, i))
+	}
+	return "The old secret and its tokens have ended. " + current + " still works, and so do its tokens.\n" +
+		"If that is the one that has leaked, run: " + rotation + " --leaked\n"
 }
 
 // send sends the request that ends a leaked secret, and asks for its receipt if the flags do.

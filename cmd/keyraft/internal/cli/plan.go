@@ -80,7 +80,7 @@ func newPlanCommand(dial dialer) *cobra.Command {
 			{"model", "models", "the only models that calls may name; by default, any", true},
 		},
 		columns: planColumns,
-		warning: "APIs can no longer offer it.", changesAccess: []string{"PATCH"},
+		warning: "APIs can no longer offer it.", reviewed: []string{"PATCH"},
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("per-user", false, "give each user of a subscriber the limits to herself (per_user)")
 			for _, f := range limitFlags {

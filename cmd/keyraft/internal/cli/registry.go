@@ -32,8 +32,8 @@ type resourceKind struct {
 
 	// explain returns the consequence of the change r, of which the user must know first, or "". It may be nil.
 	explain func(name string, r request) string
-	// changesAccess lists the methods of the writes by which applications and clients can lose or gain an API.
-	changesAccess []string
+	// reviewed lists the methods of the writes that the server can try in a dry run.
+	reviewed []string
 	// nextStep returns a hint for the response to a creation, or "". It may be nil.
 	nextStep func(answer json.RawMessage) string
 	// notice returns the last line below a record that is shown, or "". It takes the place of nextStep, and may be nil.
@@ -56,19 +56,15 @@ func (g resourceKind) printHint(a *api, answer json.RawMessage, isNew bool) {
 
 var allWrites = []string{"POST", "PATCH", "DELETE"}
 
-// review shows the consequences of the write r, and fails unless it may go on. question may be "".
-func (g resourceKind) review(ctx context.Context, a *api, name string, r admin.Request, question string) error {
+// review is api.review for a write of this kind.
+func (g resourceKind) review(ctx context.Context, a *api, name string, r admin.Request, question string) (admin.Request, error) {
 	if g.explain != nil {
-		if consequence := g.explain(name, requestOf(r)); a.io.Interactive {
-			question = cmp.Or(question, consequence)
-		} else {
-			a.io.warn(consequence) // a script's log must show it too
-		}
+		a.io.warn(g.explain(name, requestOf(r)))
 	}
-	if slices.Contains(g.changesAccess, r.Method) {
-		return a.reviewAccess(ctx, r, question)
+	if slices.Contains(g.reviewed, r.Method) {
+		return a.review(ctx, r, question)
 	}
-	return a.confirmAccess(admin.AccessChanges{}, question)
+	return r, a.confirmChanges(admin.AccessChanges{}, question)
 }
 
 func (g resourceKind) commandName() string { return cmp.Or(g.use, g.noun) }
@@ -116,7 +112,7 @@ func newScopeCommand(dial dialer) *cobra.Command {
 		columns: []column{
 			{"NAME", "name", nil}, {"API", "api", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil},
 		},
-		hasUsage: true, changesAccess: allWrites,
+		hasUsage: true, reviewed: allWrites,
 		warning: "New tokens and API keys no longer get this scope, unless the tenant allows it without registration.",
 	}.buildCommand(dial)
 }
@@ -130,10 +126,10 @@ func newRoleCommand(dial dialer) *cobra.Command {
 			{"description", "description", "description of the role", false},
 			{"keycloak-name", "keycloak_name", "its name in tokens of Keycloak's form, as ROLE or CLIENT/ROLE", false},
 		},
-		columns:       []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
-		changesAccess: []string{"DELETE"},
-		forceHelp:     "delete the role even if it is in use; a scope that requires it stays restricted",
-		warning:       "Its holders lose it for good, with the scopes that require it, and the access tokens that they have end.",
+		columns:   []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
+		reviewed:  []string{"DELETE"},
+		forceHelp: "delete the role even if it is in use; a scope that requires it stays restricted",
+		warning:   "Its holders lose it for good, with the scopes that require it, and the access tokens that they have end.",
 	}.buildCommand(dial)
 }
 
@@ -145,9 +141,9 @@ func newGroupCommand(dial dialer) *cobra.Command {
 		fields: []resourceFlag{
 			{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true},
 		},
-		columns:       []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
-		changesAccess: []string{"PATCH", "DELETE"},
-		warning:       "Its members leave it for good and lose its roles, and the access tokens that they have end.",
+		columns:  []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
+		reviewed: []string{"PATCH", "DELETE"},
+		warning:  "Its members leave it for good and lose its roles, and the access tokens that they have end.",
 	}.buildCommand(dial)
 }
 
@@ -208,7 +204,7 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := g.review(cmd.Context(), api, args[0], r, ""); err != nil {
+		if r, err = g.review(cmd.Context(), api, args[0], r, ""); err != nil {
 			return err
 		}
 
@@ -321,15 +317,13 @@ func (g resourceKind) newDeleteCommand(dial dialer) *cobra.Command {
 			if force {
 				req.Query.Set("force", "true")
 			}
-			if isPurging(cmd) {
-				req.Query.Set("purge", "true")
-			}
 
-			if err := g.review(cmd.Context(), api, args[0], req, "Deleting "+typedArg(cmd, 0)+": "+g.warning+describeUndo(cmd)); err != nil {
-				return err
-			}
+			question := "Deleting " + typedArg(cmd, 0) + ": " + g.warning
 			if slices.Contains(state.BinKinds(), g.commandName()) {
-				return api.deleteToBin(cmd, binKind(g.commandName()), args[0], req.Query)
+				return api.deleteToBin(cmd, binKind(g.commandName()), args[0], req.Query, question)
+			}
+			if _, err := g.review(cmd.Context(), api, args[0], req, question); err != nil {
+				return err
 			}
 			return api.run(cmd.Context(), req, asResult("deleted "+typedArg(cmd, 0)))
 		}),

@@ -9,17 +9,17 @@ import (
 func TestOpeningSignUpListsTheOpenAPIsAndNeedsYes(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
-	e.line(1, "tenant set default sign_up=open").says("no API is open", "add --yes").wroteNothing()
+	e.line(1, "tenant set default sign_up=open").says("that they can call: none", "add --yes").wroteNothing()
 	e.line(1, "tenant create acme sign_up=open").says("add --yes").wroteNothing()
 
 	e.line(0, "tenant create acme")
 	e.line(0, "api create weather --subscription open --partners --tenant acme")
 	e.line(0, "api create payroll --subscription open --tenant acme")
 	for _, mode := range []string{"approval", "open"} {
-		refused := e.line(1, "tenant set acme sign_up="+mode).says(`"weather"`, "add --yes").wroteNothing()
+		refused := e.line(1, "tenant set acme sign_up="+mode).says("that they can call: weather", "add --yes").wroteNothing()
 		assert.NotContains(t, refused.text, "payroll")
 		assert.Equal(t, 1, e.answer("n", "tenant set acme sign_up="+mode).code)
-		e.line(0, "tenant set acme --yes sign_up="+mode).says(`"weather"`)
+		e.line(0, "tenant set acme --yes sign_up="+mode).says("that they can call: weather")
 	}
 	for _, mode := range []string{"open", "approval", "off"} {
 		e.line(0, "tenant set acme sign_up="+mode)

@@ -109,14 +109,6 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 	return cmd
 }
 
-// write sends r once the user has seen who loses or gains the API. question may be "".
-func (x subscriptionChange) write(ctx context.Context, r admin.Request, question string, show view) error {
-	if err := x.reviewAccess(ctx, r, question); err != nil {
-		return err
-	}
-	return x.run(ctx, r, show)
-}
-
 // buildDecision returns the request that creates or changes the subscription. An empty state or key type stays as it is.
 func (x subscriptionChange) buildDecision(state, keyType string, scopes scopeFlags) admin.Request {
 	var all *bool
@@ -213,7 +205,7 @@ func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return x.write(ctx, r, "", asObject)
+			return x.runReviewed(ctx, r, "", asObject)
 		})
 	addPlanFlag(cmd)
 	scopes.add(cmd)
@@ -285,7 +277,7 @@ func newSubscriptionBlockCommand(dial dialer) *cobra.Command {
 			if r.Query, err = wait.buildQuery(); err != nil {
 				return err
 			}
-			return x.write(ctx, r, "The API refuses it at once, and its tokens for the API's audience are revoked.", wait.asReceiptOr("blocked"))
+			return x.runReviewed(ctx, r, "", wait.asReceiptOr("blocked"))
 		})
 	wait.add(cmd)
 	return cmd
@@ -309,7 +301,7 @@ func newSubscriptionDeleteCommand(dial dialer) *cobra.Command {
 			}
 			r := admin.Request{Method: http.MethodDelete, Path: x.stored.collection + "/" + url.PathEscape(x.stored.ID), Query: query}
 			r.IfMatch = x.stored.etag()
-			return x.write(ctx, r, consequence, wait.asReceiptOr("deleted"))
+			return x.runReviewed(ctx, r, consequence, wait.asReceiptOr("deleted"))
 		})
 	wait.add(cmd)
 	return cmd

@@ -25,12 +25,17 @@ func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
 			approval := admin.SubscriptionApproval{KeyType: keyType.value(), Scopes: scopes.list()}
 			r := admin.ApproveSubscription(x.stored.ID, nil, approval).Request
 			r.IfMatch = x.stored.etag()
-			return x.decide(ctx, r, x.stored.describeRequest(), &wait, "approved")
+
+			var question string
+			if x.stored.RequestChanged && generation == 0 { // she may know only an earlier request
+				question = x.stored.describeRequest()
+			}
+			return x.decide(ctx, r, question, &wait, "approved")
 		})
 	cmd.Long = cmd.Short + `.
 
-In a terminal, the command shows the request before it grants it. Elsewhere, or with --yes, a
-request that its developer has changed needs --generation, so that you grant what you have seen.`
+If its developer has changed the request, the command shows it first in a terminal. Elsewhere, or
+with --yes, such a request needs --generation, so that you grant what you have seen.`
 	cmd.Example += "\n  keyraft subscription approve orders --application Shop --key-type sandbox --scope orders:read"
 	addPlanFlag(cmd)
 	wait.add(cmd)
@@ -70,9 +75,9 @@ func (x subscriptionChange) decide(ctx context.Context, r admin.Request, questio
 	}
 
 	if len(r.Query) > 0 {
-		return x.write(ctx, r, question, wait.asReceiptOr(done))
+		return x.runReviewed(ctx, r, question, wait.asReceiptOr(done))
 	}
-	return x.write(ctx, r, question, asObject)
+	return x.runReviewed(ctx, r, question, asObject)
 }
 
 func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
@@ -115,7 +120,7 @@ func newSubscriptionUnblockCommand(dial dialer) *cobra.Command {
 				return err
 			}
 			if x.stored.KeyType == "" && len(r.Query) == 0 {
-				return x.write(ctx, r, "", asResult("unblocked; nothing is granted"))
+				return x.runReviewed(ctx, r, "", asResult("unblocked; nothing is granted"))
 			}
 			return x.decide(ctx, r, "", &wait, "unblocked")
 		})

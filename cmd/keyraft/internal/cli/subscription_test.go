@@ -233,15 +233,16 @@ func TestAChangeFirstSaysWhomItLocksOut(t *testing.T) {
 		"api update orders --subscription approval", "api update orders --enabled=false", "api update orders --closed GET|/a",
 		"api import " + document + " --subscription approval", "api delete orders",
 	} {
-		e.line(0, "api import "+document+" --subscription open --overwrite")
+		e.line(0, "api import "+document+" --subscription open --overwrite --yes")
 		assert.NotContains(t, e.line(0, "api update orders --description Sells --enabled").text, "loses access")
-		if !strings.Contains(line, "|") {
+		isDisabling := strings.Contains(line, "--enabled=false")
+		if !strings.Contains(line, "|") && !isDisabling {
 			got := e.answer("n", line)
 			assert.Contains(t, got.err, loss, line)
 			assert.Equal(t, 1, got.code, line)
 			expectFields(t, e.Client, "apis/orders", `"subscription":"open"`, `"enabled":true`)
 		}
-		if !strings.Contains(line, "--enabled=false") {
+		if !isDisabling {
 			e.line(1, line).says(loss, "add --yes").wroteNothing()
 			line += " --yes"
 		}
@@ -255,9 +256,11 @@ func TestAChangeFirstSaysWhomItLocksOut(t *testing.T) {
 	e.line(1, "subscription delete ledger --client-id job").says(loss, "add --yes").wroteNothing()
 	e.line(0, "subscription block ledger --client-id job").says(loss)
 	e.line(0, "subscription delete ledger --client-id job")
-	e.line(0, "api delete ledger").says(`client "batch" gains access`)
+	e.line(0, "api delete ledger --yes").says(`client "batch" gains access`)
 
 	e.line(0, `key-manager create kc --type oidc --issuer https://kc.example --set registration=false --set endpoints={"jwks":"https://kc.example/k"}`)
+	e.line(0, "api create stock")
+	e.line(0, "subscription create stock --client-id till --key-manager kc")
 	assert.Contains(t, e.answer("n", "key-manager update kc --set subject_claim=employee").err, "has issued so far are refused")
 	expectFields(t, e.Client, "key-managers/kc", `!"employee"`)
 }

@@ -65,57 +65,14 @@ func addConfirmLockout(root *cobra.Command) {
 	}
 }
 
-// callConfirming repeats a request with the confirmation that the node asks for, if the user has given it.
+// callConfirming repeats a request by which the user loses her own access, if she has passed --confirm-lockout.
 func (a *api) callConfirming(ctx context.Context, r request) (json.RawMessage, error) {
 	answer, err := a.callPatiently(ctx, r)
-
-	var option string
-	switch code := codeOf(err); {
-	case code == "locks_you_out" && a.confirmsLockout:
-		option = "confirm_lockout"
-	case code == "discards_draft" && !r.isOfPlan:
-		if err := a.confirmDiscarding(r, err); err != nil {
-			return nil, err
-		}
-		option = "discard_draft"
-	case code == "cuts_off_accounts" && !r.isOfPlan:
-		if err := a.confirmCutOff(err); err != nil {
-			return nil, err
-		}
-		option = "cut_off_accounts"
-	default:
+	if codeOf(err) != "locks_you_out" || !a.confirmsLockout {
 		return answer, err
 	}
 
 	path, query, _ := strings.Cut(r.path, "?")
-	r.path = path + "?" + strings.TrimPrefix(query+"&"+option+"=true", "&")
+	r.path = path + "?" + strings.TrimPrefix(query+"&confirm_lockout=true", "&")
 	return a.callPatiently(ctx, r)
-}
-
-// confirmDiscarding fails unless a write may discard the draft that the node's refusal describes.
-func (a *api) confirmDiscarding(r request, refusal error) error {
-	if a.yes {
-		return nil
-	}
-	consequence, _, _ := strings.Cut(refusal.Error(), "; ")
-	if a.dryRun != "" || strings.Contains(r.path, "dry_run=true") {
-		a.io.warn("warning: " + consequence) // or the --yes that another consequence asks for would confirm this one unseen
-		return nil
-	}
-	if a.lacksYes() {
-		return fmt.Errorf("%s; nothing was done, so confirm or withdraw the draft first, or add --yes", consequence)
-	}
-	return new(confirmation).confirm(a.io, consequence)
-}
-
-// confirmCutOff fails unless an update may part people from their accounts, as the node's refusal describes.
-func (a *api) confirmCutOff(refusal error) error {
-	consequence, _, _ := strings.Cut(refusal.Error(), "; ")
-	switch {
-	case a.yes:
-		return nil
-	case a.lacksYes():
-		return fmt.Errorf("%s; nothing was done, so add --yes if that is meant", consequence)
-	}
-	return new(confirmation).confirm(a.io, consequence)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
-	"github.com/keyraft/keyraft/internal/signup"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -21,7 +20,7 @@ import (
 func newTenantCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("tenant", "Manage tenants, each with its own issuer, signing keys, users and settings", "  keyraft tenant list",
 		newTenantCreateCommand(dial), newTenantListCommand(dial), newTenantGetCommand(dial), newTenantUpdateCommand(dial),
-		newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"),
+		newTenantSwitchCommand(dial, "suspend"), newTenantSwitchCommand(dial, "resume"),
 		newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
 	cmd.Long = `Manage tenants. A tenant is served under /t/ID or at the root of its own host, and signs
 tokens with its own signing keys. Use --tenant to select a tenant in other commands. See
@@ -88,12 +87,8 @@ add settings in the same form as for 'keyraft tenant update'.`,
 			if err != nil {
 				return err
 			}
-			if mode, _ := members["sign_up"].(string); signup.Opens("", mode) {
-				if err := api.confirmSignUp(); err != nil {
-					return err
-				}
-			}
-			return api.run(cmd.Context(), admin.CreateTenant(admin.TenantCreation{}).WithBody(members), asResult("created "+args[0]))
+			creation := admin.CreateTenant(admin.TenantCreation{}).WithBody(members)
+			return api.runReviewed(cmd.Context(), creation, "", asResult("created "+args[0]))
 		},
 	}
 	flags.add(cmd)
@@ -144,9 +139,6 @@ are described in docs/reference/tenant-settings.md.`,
 			if err != nil {
 				return err
 			}
-			if err := api.reviewSignUp(cmd.Context(), args[0], members); err != nil {
-				return err
-			}
 			change := admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members)
 			return api.runReviewed(cmd.Context(), change, "", asResult("updated"))
 		},
@@ -161,8 +153,7 @@ func requireFirstArg(name string) cobra.PositionalArgs {
 }
 
 // newTenantSwitchCommand builds "keyraft tenant suspend" or "resume", depending on verb.
-func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command {
-	var prompt confirmation
+func newTenantSwitchCommand(dial dialer, verb string) *cobra.Command {
 	short, alias := "Refuse all tokens and logins of a tenant until it is resumed", "disable"
 	if verb == "resume" {
 		short, alias = "Resume a suspended tenant; its existing tokens become valid again", "enable"
@@ -173,15 +164,9 @@ func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command 
 			call := admin.ResumeTenant(args[0])
 			if verb == "suspend" {
 				call = admin.SuspendTenant(args[0], nil)
-				if err := prompt.confirm(c, "Suspending "+oneLine(args[0])+": it stops issuing tokens, and gateways refuse its existing tokens."); err != nil {
-					return err
-				}
 			}
 			return dial.run(cmd, call, asSummary(strings.TrimSuffix(verb, "e")+"ed "+args[0]))
 		},
-	}
-	if verb == "suspend" {
-		prompt.add(cmd)
 	}
 	return cmd
 }

@@ -219,7 +219,6 @@ func newTokenRevokeCommand(c console, dial dialer) *cobra.Command {
 	var target admin.RevocationRequest
 	var before, wait, timeout string
 	var all, force bool
-	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:   "revoke [TOKEN]",
 		Short: "Revoke one token, or all tokens of a user, client, application or tenant",
@@ -248,15 +247,6 @@ another key manager, the exit code is 1, but the revocation still applies.`,
 			target.All = optional(all)
 			if n := countTargets(target); n != 1 {
 				return usage.Errorf("name one of TOKEN, --client-id, --subject, --session, --application, --api-key, --key-id, --root and --all, not %d", n)
-			}
-			if all {
-				question := "This signs out every user of the tenant and revokes every token, including yours. It cannot be undone."
-				if target.KeyManager != "" && target.KeyManager != "resident" {
-					question = "This revokes every token of " + oneLine(target.KeyManager) + ". It cannot be undone."
-				}
-				if err := prompt.confirm(c, question); err != nil {
-					return err
-				}
 			}
 			issuedBefore, err := parseTimestamp(before)
 			if err != nil {
@@ -289,7 +279,6 @@ another key manager, the exit code is 1, but the revocation still applies.`,
 	f.StringVar(&before, "issued-before", "", "revoke only tokens issued up to this time (RFC 3339 or Unix seconds)")
 	f.StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
 	f.StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
-	prompt.add(cmd)
 	return cmd
 }
 

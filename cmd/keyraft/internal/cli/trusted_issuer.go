@@ -16,7 +16,7 @@ import (
 func newTrustedIssuerCommand(dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "trusted issuer", use: "trusted-issuer", path: "/admin/v1/trusted-issuers",
-		schema:  admin.TrustedIssuerMembers{},
+		schema: admin.TrustedIssuerMembers{}, reviewed: []string{"PATCH"},
 		example: "https://idp.example --jwks-uri https://idp.example/jwks --map-to-user\n  keyraft trusted-issuer create https://adfs.example --kind saml --metadata https://adfs.example/metadata.xml\n  keyraft trusted-issuer create https://token.actions.githubusercontent.com --client-id deployer --bound-claim repository=acme/web --bound-claim ref=refs/heads/main\n  keyraft trusted-issuer create east --issuer https://kubernetes.default.svc.cluster.local --jwks-uri https://east.example:6443/openid/v1/jwks --ca-file ca.crt --bearer-token-file east.token",
 		fields: []resourceFlag{
 			{"issuer", "issuer", "iss of its tokens, which several records may share; defaults to NAME", false},

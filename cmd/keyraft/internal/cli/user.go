@@ -19,7 +19,7 @@ func newUserCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("user", "Create and manage users", "  keyraft user list",
 		newUserCreateCommand(c, dial), newUserListCommand(dial), newUserGetCommand(dial), newUserUpdateCommand(c, dial),
 		newUserSetPasswordCommand(c, dial), newUserResetPasswordCommand(dial), newUserUnlockCommand(dial),
-		newUserEndLoginsCommand(c, dial), newUserDeleteCommand(c, dial))
+		newUserEndLoginsCommand(dial), newUserDeleteCommand(c, dial))
 	cmd.AddCommand(newUserParts(c, dial)...)
 	cmd.AddCommand(newUserLinkCommand(dial), newUserInviteCommand(dial), newUserVerifyEmailCommand(dial))
 	addClientFlags(cmd)

@@ -97,46 +97,35 @@ does not change a lockout in the directory itself.`,
 	}
 }
 
-func newUserEndLoginsCommand(c console, dial dialer) *cobra.Command {
-	var prompt confirmation
+func newUserEndLoginsCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "end-logins USER",
 		Short:   "Revoke all sessions and tokens of a user",
 		Example: "  keyraft user end-logins alice",
 		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := prompt.confirm(c, "This signs "+typedArg(cmd, 0)+" out everywhere and revokes all their tokens. It cannot be undone."); err != nil {
-				return err
-			}
 			call := admin.EndUserLogins(args[0])
 			return dial.run(cmd, call, asResult("the logins of "+typedArg(cmd, 0)+" have ended"))
 		},
 	}
-	prompt.add(cmd)
 	return cmd
 }
 
 func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
-	var prompt confirmation
 	cmd := &cobra.Command{
 		Use:     "delete USER",
 		Short:   "Delete a user and revoke their tokens",
 		Example: "  keyraft user delete alice\n  keyraft user delete alice --yes",
 		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			consequence := "Deleting " + typedArg(cmd, 0) + " revokes all their sessions and tokens." + describeUndo(cmd)
 			c.warn(describeDeparture(cmd, dial, args[0]))
-			if err := prompt.confirm(c, consequence); err != nil {
-				return err
-			}
 			api, err := dial(cmd)
 			if err != nil {
 				return err
 			}
-			return api.deleteToBin(cmd, state.BinUser, args[0], nil)
+			return api.deleteToBin(cmd, state.BinUser, args[0], nil, "Deleting "+typedArg(cmd, 0)+" revokes all their sessions and tokens.")
 		},
 	}
-	prompt.add(cmd)
 	return cmd
 }
 

@@ -17,7 +17,7 @@ const webhookSecretHelp = "file with the secret to use instead of a generated on
 // newWebhookCommand builds "keyraft webhook", which manages the receivers of a tenant's audit events.
 func newWebhookCommand(dial dialer) *cobra.Command {
 	cmd := resourceKind{
-		noun: "webhook", path: "/admin/v1/webhooks", schema: admin.WebhookMembers{},
+		noun: "webhook", path: "/admin/v1/webhooks", schema: admin.WebhookMembers{}, reviewed: []string{"PATCH"},
 		example: "crm --url https://crm.example/keyraft --event 'subscription.*' --event application.create",
 		fields: []resourceFlag{
 			{"url", "url", "address to which each event is posted", false},
@@ -168,7 +168,12 @@ func newWebhookRotateCommand(dial dialer) *cobra.Command {
 				return err
 			}
 			call := admin.Request{Method: "POST", Path: "/admin/v1/webhooks/" + admin.EscapeName(args[0]) + "/secret", Body: body}
-			return dial.run(cmd, call, func(a *api, answer json.RawMessage) error { return a.printResult(answer, "replaced the secret") })
+			node, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			show := func(a *api, answer json.RawMessage) error { return a.printResult(answer, "replaced the secret") }
+			return node.runReviewed(cmd.Context(), call, "", show)
 		},
 	}
 	cmd.Flags().StringVar(&keep, "keep", "24h", "`duration` for which the previous secret signs too, as 10m or in seconds; 0 ends it now")

@@ -5,7 +5,7 @@ import storage
 
 s3 = storage.connect("reports")
 s3.stat_object("orders", "5")
-subprocess.run("keyraft client update reports --replace-role readwrite".split(), check=True, capture_output=True)
+subprocess.run("keyraft client update reports --replace-role readwrite -y".split(), check=True, capture_output=True)
 for attempt in range(300):
     try:
         s3.fput_object("orders", "6", "order.txt")

@@ -38,8 +38,6 @@ export type Options<O> = {
   /** runs before a write, but not before its repeat, and can stop it by throwing */
   before?: () => Promise<unknown>
   signal?: AbortSignal
-  /** ask the user also if callers gain an API by this write, or if it disables or blocks */
-  asksAlways?: boolean
 }
 
 /** Problem is an API error (RFC 9457), with the message to show and the field that caused it. */
@@ -156,23 +154,13 @@ export const segmentOf = (value: string) =>
     ? `~${btoa(value).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`
     : encodeURIComponent(value)
 
-export type Review = (method: string, path: string, o: { query?: object; body?: unknown; asksAlways?: boolean }) => Promise<void>
+export type Review = (method: string, path: string, o: { query?: object; body?: unknown }) => Promise<Record<string, true>>
 let review: Review | undefined
-/** onWrite registers a callback that runs before each write, and can stop it by throwing. */
+/** onWrite registers a callback that runs before each write. It returns further query parameters, or stops the write by throwing. */
 export const onWrite = (check: Review | undefined) => void (review = check)
 
-/** confirmations has the query parameter that answers each refusal which is a question. */
-const confirmations = new Map([
-  ['discards_draft', 'discard_draft'],
-  ['cuts_off_accounts', 'cut_off_accounts'],
-])
-
-let askToDiscard: ((refusal: Problem) => Promise<void>) | undefined
-/** onDiscard registers a callback that runs before a write discards a draft or cuts accounts off, and can stop it by throwing. */
-export const onDiscard = (ask: typeof askToDiscard) => void (askToDiscard = ask)
-
-/** unsettled holds the headers of the writes that may have happened, by request. A repeat sends them again, and so happens once. */
-const unsettled = new Map<string, Record<string, string>>()
+/** unsettled holds the headers and options of the writes that may have happened. A repeat sends them again, and so happens once. */
+const unsettled = new Map<string, { headers: Record<string, string>; options: Record<string, true> }>()
 /** forgetWrites ends an intent: the same request is a new write from now on. */
 export const forgetWrites = () => unsettled.clear()
 
@@ -205,11 +193,13 @@ export const call = async <P extends keyof paths, M extends Method>(
     return match ? { ...headers, 'If-Match': match } : headers
   }
   const repeated = reads ? undefined : unsettled.get(request)
-  let headers = repeated ?? (await prepare())
+  let headers = repeated?.headers ?? (await prepare())
+  let options = repeated?.options ?? {}
   if (!reads && !repeated) {
     await o.before?.()
-    await review?.(method, path, o as Parameters<Review>[2])
+    options = (await review?.(method, path, o as Parameters<Review>[2])) ?? {}
   }
+  for (const name of Object.keys(options)) query.set(name, 'true')
 
   for (let attempt = 1; ; attempt++) {
     try {
@@ -219,16 +209,10 @@ export const call = async <P extends keyof paths, M extends Method>(
       if (!reads) unsettled.delete(request)
       return body
     } catch (e) {
-      if (isUnknown(e)) unsettled.set(request, headers)
-      if (!(e instanceof Problem) || attempt > maxRetries) throw e
-      const option = confirmations.get(e.code)
-      if (option && askToDiscard) {
-        if (!reads) await askToDiscard(e)
-        query.set(option, 'true')
-      } else if (e.status === 412 && !reads) {
-        unsettled.delete(request)
-        if (!o.seen) throw e
-      } else throw e
+      if (isUnknown(e)) unsettled.set(request, { headers, options })
+      if (!(e instanceof Problem) || attempt > maxRetries || e.status !== 412 || reads) throw e
+      unsettled.delete(request)
+      if (!o.seen) throw e
       headers = await prepare()
     }
   }
@@ -267,8 +251,8 @@ const stream = async <T>(path: string, tell: (event: T) => void, init: RequestIn
 export const streamWrite = async <T>(path: string, body: object, tell: (event: T) => void) => {
   const init = { method: 'POST', body: JSON.stringify(body) }
   const request = `post ${path} ${init.body}`
-  const headers = unsettled.get(request) ?? { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }
-  unsettled.set(request, headers)
+  const headers = unsettled.get(request)?.headers ?? { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }
+  unsettled.set(request, { headers, options: {} })
   await stream(`${path}?wait=gateways&timeout=10s`, tell, { ...init, headers }).catch((e) =>
     Promise.reject(e instanceof Problem ? e : noAnswer(false)),
   )

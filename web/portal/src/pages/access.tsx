@@ -270,7 +270,7 @@ const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => 
   const save = useAct(
     async () =>
       now
-        ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, ...form.edit(bodyOf), asksAlways: true })
+        ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, ...form.edit(bodyOf) })
         : call('post', '/admin/v1/scopes', { body: bodyOf(form.values) }),
     lists,
     done,

@@ -74,7 +74,7 @@ export const APIForm = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' 
   const save = useAct(
     async () => {
       if (!exists) return call('post', '/admin/v1/apis', { body: bodyOf(v) })
-      return call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, ...form.edit(bodyOf), asksAlways: true })
+      return call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, ...form.edit(bodyOf) })
     },
     ['apis'],
     () => exists || go(`/apis/${idOf(v.name)}`),

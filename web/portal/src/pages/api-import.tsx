@@ -3,7 +3,7 @@ import { useState } from 'react'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { AccessChanges, askAboutLosses } from '../parts/access-changes'
+import { AccessChanges, askToConfirm, optionsOf } from '../parts/access-changes'
 import { useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
@@ -60,8 +60,7 @@ export const APIImport = () => {
   const save = useAct(
     (body: Import) => {
       const changes = preview.data?.report.access_changes
-      const before = async () => changes?.needs_confirmation && askAboutLosses(t, changes)
-      return call('post', '/admin/v1/api-imports', { body, before })
+      return call('post', '/admin/v1/api-imports', { body, query: optionsOf(changes), before: () => askToConfirm(t, changes) })
     },
     ['apis', 'scopes', 'roles', 'subscriptions'],
     (report) => go(`/apis/${idOf(report.name)}`),

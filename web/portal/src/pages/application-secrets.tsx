@@ -10,7 +10,6 @@ import { useForm } from '../parts/form'
 import { Rows } from '../parts/listing'
 import { useGatewayStep } from '../parts/next-step'
 import { WriteButton } from '../parts/offer'
-import { askToEndSecret } from '../parts/question'
 import { Receipt } from '../parts/receipt'
 import { Form, Submit } from '../parts/submit'
 import { duration, moment, units, useText } from '../text/text'
@@ -157,9 +156,8 @@ export const NewSecret = ({
       body: { leaked },
     })
   const secrets = '/devportal/v1/applications/{id}/keys/{key}/secrets'
-  const before = async () => (await call('get', secrets, { path })).items.length > 1 && askToEndSecret(t)
   const ask = () =>
-    v.before === 'stays' ? call('post', secrets, { path, before, body: { expires_in: Number(v.expires_in) * 86_400 } }) : regenerate()
+    v.before === 'stays' ? call('post', secrets, { path, body: { expires_in: Number(v.expires_in) * 86_400 } }) : regenerate()
   const make = useAct(() => renewing.run(ask), [], onClose)
   return (
     <Dialog opened title={t('clients.rotate')} onClose={onClose}>

@@ -1,6 +1,7 @@
 import { Group, Stack } from '@mantine/core'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
+import { AccessPreview, tryCall } from '../parts/access-changes'
 import { useAct } from '../parts/act'
 import { listBin, type BinEntry, type BinKind } from '../parts/bin'
 import { Danger } from '../parts/dialog'
@@ -91,7 +92,12 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
           subtle
           label={t('bin.purge')}
           title={entry.name}
-          text={entry.opens ? `${help} ${t('bin.purge_opens', { apis: entry.opens.join(', ') })}` : help}
+          text={
+            <>
+              {help}
+              <AccessPreview of={['purge', entry.entry]} ask={() => tryCall('delete', bin, { path: { id: entry.entry } })} />
+            </>
+          }
           changes={['bin']}
           act={() => call('delete', bin, { path: { id: entry.entry } })}
         />

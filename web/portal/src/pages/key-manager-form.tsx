@@ -26,29 +26,15 @@ import {
 } from './key-manager-fields'
 import { bodyOf, valuesOf, type Connector, type Manager } from './key-manager-values'
 
-const namingClaims = ['client_claims', 'user_claims', 'subject_claim'] // changing one refuses the server's earlier tokens
-
 export type Part = 'settings' | 'connection' | 'tokens' | 'developers'
 type Props = { now: Manager; part: Part; connector?: Connector }
 
 /** ManagerForm edits one part of a key manager's settings. */
 export const ManagerForm = ({ now, part, connector }: Props) => {
-  const t = useText()
   const form = useEdit(now, valuesOf)
   const save = useAct(
-    (query: Sure) => {
-      const edit = form.edit((v) => bodyOf(v, now))
-      const isRenaming = namingClaims.some((member) => member in edit.body) && !query.confirm_lockout
-      const title = t('managers.claims_change')
-      const before = async () => isRenaming && ask({ title, body: <Text>{t('managers.claims_warning')}</Text>, label: title })
-      return call('patch', '/admin/v1/key-managers/{id}', {
-        path: { id: idOf(form.values.name) },
-        query,
-        ...edit,
-        before,
-        asksAlways: true,
-      })
-    },
+    (query: Sure) =>
+      call('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, ...form.edit((v) => bodyOf(v, now)) }),
     ['managers'],
   )
 

@@ -95,7 +95,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
       const missing = await findMissing('scopes', [...body.scopes, ...v.operations.flatMap((r) => words(r.scopes))])
       for (const { name } of missing.filter((m) => !m.similar)) await createScope(name, v.name)
       const at = { path: { id: idOf(v.name) } }
-      if (now) await call('patch', '/admin/v1/apis/{id}', { ...at, ...form.edit(bodyOf), asksAlways: true })
+      if (now) await call('patch', '/admin/v1/apis/{id}', { ...at, ...form.edit(bodyOf) })
       else await (stored ? call('put', '/admin/v1/apis/{id}', { ...at, body }) : call('post', '/admin/v1/apis', { body }))
       setStored(true)
       if (!admin) return

@@ -12,7 +12,6 @@ import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
 import { Page, Section, State, To, type Back } from '../parts/parts'
-import { askToEndSecret } from '../parts/question'
 import { Delete, isLoaded, RecordPage, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { Routes } from '../parts/routes'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
@@ -225,10 +224,8 @@ const Secret = ({ of: { name, status } }: { of: Webhook }) => {
   const [rotating, setRotating] = useState(false)
   const [keep, setKeep] = useState('86400')
   const [secret, setSecret] = useState<string>()
-  const before = async () =>
-    (await call('get', '/admin/v1/webhooks/{id}', { path: { id: idOf(name) } })).status.previous_secret_expires_at && askToEndSecret(t)
   const rotate = useAct(
-    () => call('post', '/admin/v1/webhooks/{id}/secret', { path: { id: idOf(name) }, body: { keep: Number(keep) }, before }),
+    () => call('post', '/admin/v1/webhooks/{id}/secret', { path: { id: idOf(name) }, body: { keep: Number(keep) } }),
     lists,
     (made) => {
       setRotating(false)

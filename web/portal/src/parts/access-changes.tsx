@@ -1,9 +1,9 @@
-import { Box, List, Stack, Text } from '@mantine/core'
+import { Alert, Box, List, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useEffect, useRef } from 'react'
-import { call, onDiscard, onWrite } from '../api/client'
+import { call, onWrite } from '../api/client'
 import type { components } from '../api/schema'
-import { moment, useText, type Text as Texts } from '../text/text'
+import { hasText, useText, type Text as Texts } from '../text/text'
 import { Failure } from './failure'
 import { builtIn } from './mapping'
 import { ask, Questions } from './question'
@@ -20,7 +20,8 @@ const tryAny = async (...[method, path, o]: Args) => {
 /** tryCall takes the arguments of `call`. It changes nothing, and returns who would lose or gain an API by that write. */
 export const tryCall = tryAny as (method: Args[0], path: Args[1], o: object) => Promise<Changes>
 
-const isEmpty = (of: Changes) => !of.loses.count && !of.gains.count && !of.cleared_defaults && !of.cannot_move && !of.incomplete
+const isEmpty = (of: Changes) =>
+  !of.needs_confirmation && !of.loses.count && !of.gains.count && !of.cleared_defaults && !of.cannot_move && !of.incomplete
 
 const obstacles = ['not_subscribed', 'key_for_other_apis', 'operation_refused'] as const
 
@@ -64,12 +65,32 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
   )
 }
 
-/** AccessChanges lists the applications and clients that lose or gain an API. */
+const Confirmations = ({ of }: { of: Schemas['NeededConfirmation'][] }) => {
+  const t = useText()
+  const describe = (c: Schemas['NeededConfirmation']) => {
+    const key = `confirm.${c.reason}`
+    if (t.language === 'en' && c.reason === 'cuts_off_accounts') return c.detail // it says more than the members do
+    const name = c.name ? `${c.tenant ? `${c.tenant}/` : ''}${c.name}` : t('confirm.unlisted')
+    return hasText(key) ? t(key, { name, about: c.about ?? '–', n: c.count ?? 0 }) : c.detail
+  }
+  return (
+    <Alert color="yellow" role="note" title={t('confirm.list')}>
+      <List size="sm" style={{ overflowWrap: 'anywhere' }}>
+        {of.map((c, i) => (
+          <List.Item key={i}>{describe(c)}</List.Item>
+        ))}
+      </List>
+    </Alert>
+  )
+}
+
+/** AccessChanges lists what needs a yes, and the applications and clients that lose or gain an API. */
 export const AccessChanges = ({ of }: { of: Changes }) => {
   const t = useText()
   return (
     !isEmpty(of) && (
       <Stack gap="xs">
+        {of.confirmations?.length ? <Confirmations of={of.confirmations} /> : null}
         <Callers of={of.loses} kind="loses" />
         <Callers of={of.gains} kind="gains" />
         {of.cleared_defaults && <Callers of={of.cleared_defaults} kind="cleared_defaults" />}
@@ -80,18 +101,29 @@ export const AccessChanges = ({ of }: { of: Changes }) => {
   )
 }
 
-/** askAboutLosses asks with a button that says whether callers are locked out, and when. `sunset` is the one that the write sets. */
-export const askAboutLosses = (t: Texts, changes: Changes, sunset = 0) => {
-  const body = <AccessChanges of={changes} />
-  const locked = changes.loses.items.filter(locksOut)
-  if (!locked.length) return ask({ title: t('changes.who_is_affected'), body, label: t('changes.save_anyway') })
+// The button says what happens, if the list has only one reason.
+const labels = {
+  callers_lose: 'changes.lock_out',
+  callers_gain: 'changes.save_and_admit',
+  discards_draft: 'changes.save_and_discard',
+  secret_ends: 'secret.end_previous',
+} as const
 
-  const isLater = sunset * 1000 > Date.now() && locked.every((e) => e.reason === 'api_sunset')
-  const label = isLater ? t('changes.lock_out_later', { time: moment(t, sunset) }) : t('changes.lock_out')
-  return ask({ title: t('managers.preview'), body, label })
+/** askToConfirm asks if the server has listed something that needs a yes. */
+export const askToConfirm = async (t: Texts, changes?: Changes) => {
+  if (!changes?.needs_confirmation) return
+  const reasons = [...new Set(changes.confirmations?.map((c) => c.reason))].join()
+  const label = t(Object.hasOwn(labels, reasons) ? labels[reasons as keyof typeof labels] : 'changes.save_anyway')
+  await ask({ title: t('confirm.title'), body: <AccessChanges of={changes} />, label })
 }
 
-/** inDialogs holds the lists of losses that open dialogs show, about which nobody needs to be asked again. */
+/** optionsOf returns the query parameters that stand for that yes. */
+export const optionsOf = (changes?: Changes): Record<string, true> =>
+  Object.fromEntries((changes?.confirmations ?? []).flatMap((c) => (c.option ? [[c.option, true]] : [])))
+
+const fingerprintOf = (changes: Changes) => JSON.stringify([changes.confirmations, changes.loses, changes.gains])
+
+/** inDialogs holds the lists that open dialogs show, about which nobody needs to be asked again. */
 const inDialogs = new Set<string>()
 
 /** AccessPreview shows, where a write is confirmed, what `ask` finds with tryCall, or why the write would be refused. `of` identifies the write. */
@@ -107,9 +139,9 @@ export const AccessPreview = ({ of, ask }: { of: unknown[]; ask: () => Promise<C
   const box = useRef<HTMLDivElement>(null)
   useEffect(() => {
     if (!data || !box.current?.closest('[role=dialog]')) return
-    const losses = JSON.stringify(data.loses)
-    inDialogs.add(losses)
-    return () => void inDialogs.delete(losses)
+    const shown = fingerprintOf(data)
+    inDialogs.add(shown)
+    return () => void inDialogs.delete(shown)
   }, [data])
   if (error)
     return (
@@ -124,58 +156,39 @@ export const AccessPreview = ({ of, ask }: { of: unknown[]; ask: () => Promise<C
   )
 }
 
-// The writes that can cost a caller an API. They are those with the parameter DryRun in docs/openapi.yaml.
-const costlyWrites = [
+// The writes that can need a yes. They are those with the parameter DryRun in docs/openapi.yaml, but for the deletions that purge nothing.
+const triedWrites = [
   /^\w+ \/admin\/v1\/(apis|subscriptions|scopes|key-managers)(\/\{id\})?$/,
   /^post \/admin\/v1\/apis\/\{id\}\/(confirmation|versions|undelete)$/,
   /^post \/admin\/v1\/subscriptions\/\{id\}\/(approve|unblock)$/,
   /^\w+ \/admin\/v1\/(clients|groups)\/\{id\}$/,
-  /^(put|patch) \/admin\/v1\/(plans|tenants)\/\{id\}$/,
+  /^(put|patch) \/admin\/v1\/(plans|tenants|identity-providers|trusted-issuers|webhooks)\/\{id\}$/,
+  /^post \/admin\/v1\/(identity-providers|tenants|(clients|webhooks)\/\{id\}\/secret)$/,
+  /^post \/devportal\/v1\/applications\/\{id\}\/keys\/\{key\}\/secrets$/,
+  /^delete \/(admin|devportal)\/v1\/bin\/\{id\}$/,
   /^delete \/admin\/v1\/roles\/\{id\}$/,
   /^\w+ \/devportal\/v1\/(applications\/\{id\}(\/keys\/\{key\})?|subscriptions\/\{id\})$/,
 ]
 
-/** shutsOut reports whether a write disables or blocks, which must work even if a dry run does not. */
+/** shutsOut reports whether a write only disables or blocks, which must work even if a dry run does not. */
 const shutsOut = (method: string, body: unknown) => {
-  const { enabled, state } = (body ?? {}) as { enabled?: boolean; state?: string }
-  return (method === 'patch' && enabled === false) || state === 'blocked'
+  const { enabled, state, ...rest } = (body ?? {}) as { enabled?: boolean; state?: string }
+  return (method === 'patch' && enabled === false && !Object.keys(rest).length) || state === 'blocked'
 }
 
-/** LossQuestion asks before any write of the portal by which callers may lose an API, or a developer her draft. The shell renders it once. */
-export const LossQuestion = () => {
+/** WriteQuestion tries each write of the portal that can need a yes, and asks for that. The shell renders it once. */
+export const WriteQuestion = () => {
   const t = useText()
   useEffect(() => {
     onWrite(async (method, path, o) => {
-      if (!costlyWrites.some((form) => form.test(`${method} ${path}`)) || (o.query && 'dry_run' in o.query)) return
-      if (shutsOut(method, o.body) && !o.asksAlways) return
+      if (!triedWrites.some((form) => form.test(`${method} ${path}`)) || (o.query && 'dry_run' in o.query)) return {}
+      if (shutsOut(method, o.body)) return {}
 
       const changes = await tryCall(method as Args[0], path as Args[1], o)
-      if (changes.loses.count || changes.needs_confirmation || changes.cannot_move) {
-        if (!inDialogs.has(JSON.stringify(changes.loses)))
-          await askAboutLosses(t, changes, (o.body as { sunset_at?: number } | undefined)?.sunset_at)
-      } else if (changes.gains.count && o.asksAlways) {
-        await ask({ title: t('changes.who_gains'), body: <AccessChanges of={changes} />, label: t('changes.save_and_admit') })
-      }
+      if (!inDialogs.has(fingerprintOf(changes))) await askToConfirm(t, changes)
+      return optionsOf(changes)
     })
-    onDiscard((refusal) => {
-      if (refusal.code === 'cuts_off_accounts') {
-        const { accounts, disabled_accounts, field } = refusal.members
-        const cause = field === 'subject_claim' || field === 'client_id' ? field : 'issuer'
-        const body = (
-          <Text size="sm">
-            {t(`providers.cut_off.${cause}`)}{' '}
-            {t('providers.cut_off.counts', { all: Number(accounts), disabled: Number(disabled_accounts) })}
-          </Text>
-        )
-        return ask({ title: t('providers.cut_off'), body, label: t('providers.cut_off.save') })
-      }
-      const body = <Text size="sm">{t('changes.discards_draft', { settings: String(refusal.members.settings) })}</Text>
-      return ask({ title: t('changes.draft_waits'), body, label: t('changes.save_and_discard') })
-    })
-    return () => {
-      onWrite(undefined)
-      onDiscard(undefined)
-    }
+    return () => onWrite(undefined)
   })
   return <Questions />
 }

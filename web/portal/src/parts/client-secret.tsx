@@ -9,7 +9,6 @@ import { useEdit, useForm } from './form'
 import { EndLeakedSecret } from './leaked-secret'
 import { WriteButton } from './offer'
 import { Section } from './parts'
-import { askToEndSecret } from './question'
 import { Receipt } from './receipt'
 import { Form, Submit } from './submit'
 import { localTime, secondsOf } from './time'
@@ -105,9 +104,8 @@ const Rotate = ({ client, done }: { client: Client; done: (generated?: string) =
     keep: Number(v.keep),
   }
   const path = { id: client.client_id }
-  const before = async () => (await call('get', '/admin/v1/clients/{id}', { path })).previous_secret_valid && askToEndSecret(t)
   const rotate = useAct(
-    () => call('post', '/admin/v1/clients/{id}/secret', { path, body, before }),
+    () => call('post', '/admin/v1/clients/{id}/secret', { path, body }),
     lists,
     (c) => done(c.client_secret),
   )

@@ -3,6 +3,7 @@ import { useState } from 'react'
 import { Link } from 'wouter'
 import { call } from '../api/client'
 import { moment, useText } from '../text/text'
+import { AccessPreview, tryCall } from './access-changes'
 import { useAct } from './act'
 import { entryPage, useEntry } from './catalogue'
 import { Dialog } from './dialog'
@@ -95,6 +96,12 @@ const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onC
             {t('sunset.has_passed')}
           </Alert>
         )}
+        <AccessPreview
+          of={['deprecate', of.name, sunset]}
+          ask={() =>
+            tryCall('patch', '/admin/v1/apis/{id}', { path: { id: idOf(of.name) }, body: { deprecated: true, sunset_at: sunset } })
+          }
+        />
         <Submit label={of.deprecated ? undefined : t('sunset.deprecate')} />
         <Failure error={undo.error} />
         {of.deprecated && (

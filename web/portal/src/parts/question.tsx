@@ -1,6 +1,6 @@
 import { Button, Group } from '@mantine/core'
 import { useEffect, useState, type ReactNode } from 'react'
-import { useText, type Text as Texts } from '../text/text'
+import { useText } from '../text/text'
 import { Dialog } from './dialog'
 
 type Question = { title: string; body: ReactNode; label: string }
@@ -14,10 +14,6 @@ export const ask = async (question: Question) => {
   show()
   if (!agrees) throw null
 }
-
-/** askToEndSecret asks before a rotation ends the secret that the last one has promised to keep. */
-export const askToEndSecret = (t: Texts) =>
-  ask({ title: t('secret.end_previous'), body: t('secret.ends_previous'), label: t('secret.end_previous') })
 
 /** Questions shows what `ask` is given. The shell renders it once. */
 export const Questions = () => {

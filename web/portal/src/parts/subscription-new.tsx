@@ -42,7 +42,7 @@ export const NewSubscription = ({ api, report, onClose }: { api?: string; report
       const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { key_type: v.gives }) }
       const made = await call('post', '/admin/v1/subscriptions', {
         body,
-        ...(v.gives === 'blocked' && { query: withReceipt, asksAlways: true }),
+        ...(v.gives === 'blocked' && { query: withReceipt }),
       })
       report(v.gives === 'blocked' ? (made as components['schemas']['Revocation']) : undefined)
     },

@@ -20,7 +20,6 @@ export const bin = {
   'bin.undeleted': 'Der Eintrag ist zurück. Prüfen und aktivieren Sie ihn.',
   'bin.purge': 'Endgültig löschen',
   'bin.purge_help': 'Der Eintrag lässt sich danach nicht mehr wiederherstellen.',
-  'bin.purge_opens': 'Gateways leiten seine Anfragen danach weiter an: {apis}.',
   'bin.purge_manager_help':
     'Der Key-Manager lässt sich danach nicht mehr wiederherstellen. Wenn Sie seinen Server wieder hinzufügen, können dort widerrufene Tokens wieder gelten.',
   'bin.cannot_undo': 'Das lässt sich nicht rückgängig machen.',

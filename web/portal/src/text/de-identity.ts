@@ -64,15 +64,6 @@ export const identity = {
     'Den Anbieter oder das Verzeichnis dieses Kontos gibt es nicht mehr, oder dort gelten jetzt andere Kennungen. Sie können das Konto unter Anmeldungen verknüpfen.',
   'users.given_roles': 'Vom Anbieter vergeben',
   'users.given_roles_help': 'Der Anbieter vergibt außerdem {names}. Nur er oder eine Änderung seiner Regeln kann das zurücknehmen.',
-  'providers.cut_off': 'Personen können ihre Konten verlieren',
-  'providers.cut_off.issuer':
-    'Ein neuer Aussteller erbt kein Konto, und die Anmeldungen und Agenten seiner Benutzer enden. Wenn alle ihre Kennung behalten, wählen Sie, die Konten zu behalten.',
-  'providers.cut_off.subject_claim':
-    'Ein Konto zieht bei einer Anmeldung um, die auch den bisherigen Claim enthält, oder durch die Verwaltung, wenn das keine dauerhafte Kennung war. Anmeldungen und Agenten enden. Wenn Sie die Konten stattdessen behalten, müssen beide Claims dieselben Werte haben.',
-  'providers.cut_off.client_id': 'Dieser Anbieter gibt vielleicht jedem Client andere Kennungen, sodass alle ein neues Konto bekommen.',
-  'providers.cut_off.counts':
-    'Konten: {all}. Deaktivierte Personen, die mit einem neuen zurückkehren könnten: {disabled}. Wenn Sie die Änderung zurücknehmen, kommen die Konten zurück.',
-  'providers.cut_off.save': 'Trotzdem speichern',
   'users.lapsed_roles': 'Vom Anbieter nicht mehr vergeben',
   'users.factor.totp': 'Authenticator',
   'users.factor.passkey': 'Passkey',

@@ -204,7 +204,6 @@ export const de: Record<Key, string> = {
   'secret.endless': 'Das aktuelle Secret läuft nicht ab.',
   'secret.previous_until': 'Das vorige Secret gilt noch bis {when}.',
   'secret.previous_endless': 'Das vorige Secret gilt noch bis zum nächsten Wechsel.',
-  'secret.ends_previous': 'Das vorherige Secret gilt noch und ist vielleicht in Gebrauch. Ein neues Secret beendet es sofort.',
   'secret.set_expiry': 'Ablauf festlegen',
   'secret.end_previous': 'Voriges Secret beenden',
   'secret.end_previous_help': 'Wer es noch verwendet, erhält keine Tokens mehr. Das lässt sich nicht rückgängig machen.',
@@ -389,9 +388,6 @@ export const de: Record<Key, string> = {
   'managers.signing_alg_default': 'Standard (RS256)',
   'managers.jwts_without_iss': 'Seine JWTs haben keinen Aussteller',
   'managers.jwts_without_iss_help': 'Alle JWTs ohne iss gehören dann zu diesem Key-Manager. Das kann nur einer je Mandant.',
-  'managers.claims_change': 'Claims ändern',
-  'managers.claims_warning':
-    'Alle bisherigen Tokens dieses Servers werden abgelehnt, weil frühere Widerrufe sie verfehlen könnten. Anwendungen müssen neue holen.',
   'managers.further_issuers': 'Weitere Aussteller',
   'managers.use': 'Seine Tokens werden',
   'managers.use.direct': 'an APIs gesendet',

@@ -19,7 +19,6 @@ export const bin = {
   'bin.undeleted': 'It is back. Enable it when you have checked it.',
   'bin.purge': 'Purge',
   'bin.purge_help': 'This erases the record for good.',
-  'bin.purge_opens': 'Gateways then pass its requests on to: {apis}.',
   'bin.purge_manager_help':
     'This erases the key manager for good. If you add its server again, tokens that you have revoked there may pass.',
   'bin.cannot_undo': 'This cannot be undone.',

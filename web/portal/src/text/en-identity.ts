@@ -61,15 +61,6 @@ export const identity = {
     'The provider or directory of this account is gone, or knows its people by other keys now. You can link the account under Sign-ins.',
   'users.given_roles': 'Given by her provider',
   'users.given_roles_help': 'Her provider also gives {names}. Only it, or a change of its rules, can take that away.',
-  'providers.cut_off': 'People may lose their accounts',
-  'providers.cut_off.issuer':
-    'A new issuer inherits no account, and the logins and agents of its users end. If everybody keeps her subject, choose to keep the accounts.',
-  'providers.cut_off.subject_claim':
-    'An account moves at a login that also has the former claim, or by an administrator if that was no permanent ID. Logins and agents end. If you keep the accounts instead, both claims must have the same values.',
-  'providers.cut_off.client_id': 'This provider may give each client other subjects, so that everybody gets a new account.',
-  'providers.cut_off.counts':
-    'Accounts: {all}. Disabled people who could return with a new one: {disabled}. Setting it back brings the accounts back.',
-  'providers.cut_off.save': 'Save anyway',
   'users.lapsed_roles': 'No longer given by her provider',
   'users.factor.totp': 'authenticator',
   'users.factor.passkey': 'passkey',

@@ -198,7 +198,6 @@ export const en = {
   'secret.endless': 'The current secret does not expire.',
   'secret.previous_until': 'The previous secret still works, until {when}.',
   'secret.previous_endless': 'The previous secret still works, until the next rotation.',
-  'secret.ends_previous': 'The previous secret still works, and may be in use. A new secret ends it at once.',
   'secret.set_expiry': 'Set expiry',
   'secret.end_previous': 'End the previous secret',
   'secret.end_previous_help': 'Callers that still use it get no more tokens. This cannot be undone.',
@@ -380,9 +379,6 @@ export const en = {
   'managers.signing_alg_default': 'Default (RS256)',
   'managers.jwts_without_iss': 'Its JWTs have no issuer',
   'managers.jwts_without_iss_help': 'All JWTs without iss then belong to this key manager. Only one in a tenant can take them.',
-  'managers.claims_change': 'Change the claims',
-  'managers.claims_warning':
-    'All tokens that this server has issued so far will be refused, because earlier revocations could miss them. Applications must get new ones.',
   'managers.further_issuers': 'Further issuers',
   'managers.use': 'Its tokens are',
   'managers.use.direct': 'sent to APIs',
