@@ -157,13 +157,32 @@ func unexpectedEOF(err error) error {
 	return err
 }
 
+// sizedReader reads a body with a Content-Length. fasthttp's stream ends as usual if the connection ends sooner, and a form without
+// its last parameter, such as scope, can ask for more than the whole one.
+type sizedReader struct {
+	raw  io.Reader
+	left int // bytes
+}
+
+// Read returns io.ErrUnexpectedEOF if the body is cut short.
+func (s *sizedReader) Read(p []byte) (int, error) {
+	n, err := s.raw.Read(p)
+	if s.left -= n; s.left > 0 {
+		err = unexpectedEOF(err)
+	}
+	return n, err
+}
+
 // bodyReader returns a reader for the unread part of the request body, or nil if there is none.
 func (r *request) bodyReader(c *fasthttp.RequestCtx) io.Reader {
 	switch stream := c.RequestBodyStream(); {
 	case stream == nil:
 		return nil
 	case !r.headers.chunked:
-		return stream
+		if r.sized.raw == nil {
+			r.sized = sizedReader{raw: stream, left: c.Request.Header.ContentLength()}
+		}
+		return &r.sized
 	case r.chunks == nil:
 		r.chunks = &chunkedReader{raw: stream}
 	}

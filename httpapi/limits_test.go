@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -96,4 +97,24 @@ func TestConnectionsAreBounded(t *testing.T) {
 		require.NoError(t, err, "%q", all)
 		assert.True(t, strings.HasPrefix(string(all), "HTTP/1.1 200"), "%q", all)
 	})
+}
+
+func TestABodyThatIsCutShortIsRefused(t *testing.T) {
+	t.Parallel()
+	s := start(t, httpapi.Config{})
+	for _, padding := range []int{10, 9000, 30_000} {
+		body := "a=" + strings.Repeat("x", padding) + "&scope=read"
+		head := rawRequest("POST /oauth2/token HTTP/1.1", "Host: a", "Content-Type: application/x-www-form-urlencoded",
+			"Content-Length: "+strconv.Itoa(len(body)), "", "")
+		for sent, isWhole := range map[string]bool{body: true, strings.TrimSuffix(body, "&scope=read"): false} {
+			conn := dial(t, s.addr)
+			_, err := io.WriteString(conn, head+sent)
+			require.NoError(t, err)
+			require.NoError(t, conn.(*net.TCPConn).CloseWrite())
+
+			answer, err := io.ReadAll(conn)
+			require.NoError(t, err)
+			assert.Equal(t, isWhole, strings.HasPrefix(string(answer), "HTTP/1.1 200"), "%d bytes: %.200q", len(sent), answer)
+		}
+	}
 }

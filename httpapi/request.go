@@ -40,6 +40,7 @@ type request struct {
 	deadline requestContext
 	body     []byte
 	chunks   *chunkedReader // decodes a chunked body; nil until first use
+	sized    sizedReader    // reads any other body
 	id       [64]byte
 	idLen    int
 

@@ -451,6 +451,7 @@ func (r *request) release(limit int) {
 	r.match = match{}
 	r.query = nil
 	r.chunks = nil
+	r.sized = sizedReader{}
 	if cap(r.body) > 2*limit {
 		r.body = nil
 	}
