@@ -83,6 +83,25 @@ func TestAdminAllowIgnoresTheHeaderOfAnUntrustedCaller(t *testing.T) {
 	assert.Contains(t, refusal.Body, "not allowed from 127.0.0.1")
 }
 
+func TestAdminAllowHoldsBehindAPrivateProxyThatIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	admin := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "admin-allow": "127.0.0.1/32,10.0.0.0/8," + ourNetwork}))
+	admin.Expect(200, "GET", "/admin/v1/clients", nil)
+	for _, header := range []string{"X-Forwarded-For", "X-Real-IP"} {
+		for reported, status := range map[string]int{
+			insideAddress:                         200,
+			"10.1.2.3":                            200,
+			"192.168.0.5, " + insideAddress:       200, // the office's own proxy
+			outsideAddress:                        403,
+			outsideAddress + ", 10.1.2.3":         403,
+			insideAddress + ", " + outsideAddress: 403,
+			"unknown":                             403,
+		} {
+			assert.Equal(t, status, admin.Send("GET", "/admin/v1/clients", nil, header, reported).Status, "%s: %s", header, reported)
+		}
+	}
+}
+
 // TestAdminAllowCoversTheOtherDoors has the credentials that the table of permissions does not try.
 func TestAdminAllowCoversTheOtherDoors(t *testing.T) {
 	t.Parallel()
