@@ -5,33 +5,26 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 )
 
-// longestPlainSegment is the length up to which a segment of a path counts as a word, and not as a credential.
-const longestPlainSegment = 15
+var (
+	hiddenPart = lazyregexp.New(`[/?]hidden-[0-9a-f]{8}(/|\?|$)`)
+	// showsOnlyHost matches a URL that has nothing to hide.
+	showsOnlyHost = lazyregexp.New(`^[^/?]*//[^/?]*([/?]+hidden-[0-9a-f]{8})*/?$`)
+	upToHost      = lazyregexp.New(`^[^/?]*//[^/?]*`)
+)
 
-var hiddenPart = lazyregexp.New(`[/?]hidden-[0-9a-f]{8}(/|\?|$)`)
-
-// HideURL returns a webhook's URL without its query and the long segments of its path, where receivers such as Slack keep their
-// credential. A fingerprint takes their place, so that a change still shows.
+// HideURL returns a webhook's URL without its path and query, where receivers such as Slack keep their credential. A fingerprint takes
+// their place, so that a change still shows. It has only 12 bits, so that it cannot confirm a guess of a short secret.
 func HideURL(address string) string {
-	sum := sha256.Sum256([]byte(address))
-	hidden := fmt.Sprintf("hidden-%x", sum[:4])
-
-	path, _, hasQuery := strings.Cut(address, "?")
-	parts := strings.Split(path, "/")
-	for i := 3; i < len(parts); i++ { // after the scheme and the host
-		if len(parts[i]) > longestPlainSegment {
-			parts[i] = hidden
-		}
+	if address == "" || showsOnlyHost.MatchString(address) {
+		return address
 	}
-	if path = strings.Join(parts, "/"); hasQuery {
-		return path + "?" + hidden
-	}
-	return path
+	whole := sha256.Sum256([]byte(address))
+	sum := sha256.Sum256([]byte{whole[0], whole[1] >> 4})
+	return fmt.Sprintf("%s/hidden-%x", upToHost.FindString(address), sum[:4])
 }
 
 // IsHiddenURL reports whether HideURL has replaced a part of this URL.
@@ -44,8 +37,8 @@ func isAboutWebhook(line []byte) bool { return bytes.Contains(line, []byte(`"kin
 // readerMark ends each URL that ForReader has hidden, so that Verify can tell such a row from one that was tampered with.
 const readerMark = `#hidden-from-reader"`
 
-// ForReader returns a stored row as a reader may see it. Format 1 wrote a webhook's whole URL, and such a row then no
-// longer matches its hash. All others stay as they are.
+// ForReader returns a stored row as a reader may see it. Formats 1 and 2 wrote a webhook's path, or parts of it, and such a row then
+// no longer matches its hash. All others stay as they are.
 func ForReader(line []byte) []byte {
 	if line = ForAdministrator(line); !isAboutWebhook(line) {
 		return line
@@ -58,7 +51,7 @@ func ForReader(line []byte) []byte {
 	return urlMember.ReplaceAllFunc(line, func(member []byte) []byte {
 		var address string
 		_ = json.Unmarshal(member[len(`"url":`):], &address) // a damaged one stays empty
-		if address != "" && HideURL(address) == address || IsHiddenURL(address) {
+		if address != "" && HideURL(address) == address {
 			return member
 		}
 		hidden, _ := json.Marshal(HideURL(address)) // cannot fail for a string
