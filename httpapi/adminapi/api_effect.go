@@ -98,10 +98,6 @@ func warnOfAPI(a *state.API) (warnings []string) {
 	if a.IsMCP() && len(a.GetScopes()) == 0 {
 		warnings = append(warnings, "scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope")
 	}
-	if a.GetEncodedSlashes() && len(a.GetOperations()) > 1 {
-		warnings = append(warnings, "encoded_slashes: if the backend or a proxy before it routes by the decoded path, as nginx does, "+
-			"%2F can reach an operation with another rule; then turn this off")
-	}
 	mayHaveParameter := func(x *state.Operation) bool { return possibleParameter.MatchString(x.GetPath()) }
 	if i := slices.IndexFunc(a.GetOperations(), mayHaveParameter); i >= 0 {
 		warnings = append(warnings, fmt.Sprintf("operations: in %s, the word after : or $ matches only itself; write a parameter as {id}", a.GetOperations()[i].GetPath()))

@@ -114,7 +114,6 @@ func TestAPIsThatCanWorkAreAccepted(t *testing.T) {
 		{"an MCP server has no scope", mcpServer + operations(``), "give the server a scope"},
 		{"a path repeats the context, but no wider rule takes its calls", `"context":"/b",` + operations(`{"path":"/b/{id}"}`),
 			"matches /b/b/{id}"},
-		{"a slash may lead elsewhere", `"encoded_slashes":true,` + operations(`{"path":"/{a}"},{"path":"/a/b"}`), "as nginx does"},
 		{"a word may be meant as a parameter", operations(`{"path":"/$metadata"}`), "matches only itself"},
 	} {
 		in, err := check(tt.members)

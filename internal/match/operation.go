@@ -487,6 +487,9 @@ func (t *routes) checkDecodings(who caller, r Request) (needs []string, v Verdic
 			return nil, AmbiguousPath
 		}
 	}
+	if t.splitsFirst && who.reached == nil && t.refusesDecoded(who, r, raw) {
+		return nil, AmbiguousPath
+	}
 	return needs, v
 }
 

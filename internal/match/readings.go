@@ -31,12 +31,16 @@ var rewrites = slices.Concat(decodings, cleanups)
 
 // decodings are the rewrites of a server that decodes a path before it splits it, or more than once.
 var decodings = []func(string) string{
-	func(p string) string { return decodeOnly(p, func(c byte) bool { return c == '/' }) },
+	decodeSlashes,
 	func(p string) string { return decodeOnly(p, func(c byte) bool { return c == '\\' }) },
 	func(p string) string { return decodeOnly(p, func(c byte) bool { return c == ';' }) },
-	func(p string) string {
-		return decodeOnly(p, func(c byte) bool { return c != '/' && c != '\\' && c != ';' })
-	},
+	decodeValues,
+}
+
+func decodeSlashes(p string) string { return decodeOnly(p, func(c byte) bool { return c == '/' }) }
+
+func decodeValues(p string) string {
+	return decodeOnly(p, func(c byte) bool { return c != '/' && c != '\\' && c != ';' })
 }
 
 // cleanups are the rewrites that any server may apply.
@@ -47,6 +51,17 @@ var cleanups = []func(string) string{
 	dropParameters,
 	mergeSlashes,
 	dropControls,
+}
+
+// slashRewrites are what a proxy such as nginx adds to those of a backend that splits first, since it routes by the decoded path.
+var slashRewrites = append([]func(string) string{decodeSlashes, decodeValues}, cleanups...)
+
+// refusesDecoded reports whether a path leads to an operation that the caller may not use, once its slashes are decoded.
+func (t *routes) refusesDecoded(who caller, r Request, raw string) bool {
+	return slices.ContainsFunc(listReadingsBy(slashRewrites, raw), func(path string) bool {
+		_, v := t.checkPath(who, r, path)
+		return v != Allowed && v != UnknownOperation
+	})
 }
 
 // listReadings returns every decoded path that a proxy or backend might derive from the raw URL path, as

@@ -261,6 +261,10 @@ func TestABackendThatSplitsFirstTakesEncodedSlashes(t *testing.T) {
 				{Path: "/repositories/{name}", Scopes: []string{"admin"}},
 				{Path: "/repositories/secret/tags", Scopes: []string{"admin"}},
 				{Path: "/files/*", Scopes: []string{"read"}},
+				{Path: "/repos/{name}", Scopes: []string{"read"}},
+				{Path: "/repos/{name}/secrets", Closed: true},
+				{Path: "/repos/{name}/settings", Scopes: []string{"admin"}},
+				{Path: "/repos/{name}/issues", Scopes: []string{"read"}},
 			},
 		}}).API("default", "registry")
 	}
@@ -278,6 +282,11 @@ func TestABackendThatSplitsFirstTakesEncodedSlashes(t *testing.T) {
 		"/repositories/secret%09/tags":    {ambiguous, ambiguous},
 		"/repositories/..%2Fapp/tags":     {ambiguous, ambiguous},
 		"/repositories/a%0Ab/tags":        {ambiguous, ambiguous},
+		"/repos/app%2Fsecrets":            {ambiguous, ambiguous},
+		"/repos/app%252fsecrets":          {ambiguous, ambiguous},
+		"/repos/app%2Fsettings":           {ambiguous, ambiguous},
+		"/repos/app%2Fissues":             {match.Allowed, match.Allowed},
+		"/repos/team%2Fapp":               {ambiguous, match.Allowed},
 		"/files/a%2Fb;c//d":               {match.Allowed, match.Allowed},
 	} {
 		for i, api := range []*match.API{plain, splitting} {
