@@ -46,7 +46,7 @@ type IdentityProvider struct {
 	Scope           string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
 	MetadataUri     string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`           // SAML: URL of its metadata
 	Metadata        []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                    // SAML: the metadata itself, instead of metadata_uri
-	Clients         []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients whose login page offers it; empty: all
+	Clients         []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients at which its logins count; empty: all
 	BoundClaims     []*BoundClaim          `protobuf:"bytes,241,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`          // conditions on its logins; all must be met
 	Provision       bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                 // create an account for an unknown user
 	MakeDevelopers  bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"` // such an account gets the role developer

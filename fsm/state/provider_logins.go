@@ -2,6 +2,7 @@ package state
 
 import (
 	"math"
+	"slices"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -121,3 +122,8 @@ const (
 	NameEmail   = "email"
 	NameSession = "sid"
 )
+
+// Serves reports whether a login at the provider, which may be nil, counts at a client.
+func (p *IdentityProvider) Serves(client string) bool {
+	return len(p.GetClients()) == 0 || slices.Contains(p.GetClients(), client)
+}

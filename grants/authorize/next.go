@@ -148,6 +148,9 @@ func (e *Engine) checkLogin(
 	if s == nil {
 		return Login, oauth.LoginRequired.With("nobody is signed in"), nil
 	}
+	if !v.IdentityProviderByID(s.GetTenant(), s.GetIdentityProvider()).Serves(r.GetClientId()) {
+		return Login, oauth.LoginRequired.With("the user has signed in at an identity provider that is not for this client"), nil
+	}
 
 	fresh := r.GetLogin() != 0 && r.GetLogin() == s.GetGeneration() && r.GetUser() == s.GetUser()
 	if (slices.Contains(r.GetPrompt(), "login") || slices.Contains(r.GetPrompt(), "select_account")) && !fresh {

@@ -110,10 +110,13 @@ func (x *pageRequest) askToSignIn(r *state.AuthorizationRequest, errKey string) 
 }
 
 // mayRenew reports whether the login a may go on with an earlier session. A password would leave that with its provider's login,
-// which may have ended.
+// which may have ended, or be for only some clients.
 func (x *pageRequest) mayRenew(before *state.Session, a identity.Authentication) bool {
 	if a.Provider != "" || x.stepsUp != "" {
 		return true
+	}
+	if len(x.view.IdentityProviderByID(x.tenant, before.GetIdentityProvider()).GetClients()) > 0 {
+		return false
 	}
 	err := x.p.Federation.RecheckSession(x.ctx, x.view, before, false)
 	return err == nil || errors.Is(err, command.Stale)

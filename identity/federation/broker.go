@@ -116,7 +116,7 @@ func (l *Broker) OfferedProviders(v *state.View, tenant, client string) []*state
 }
 
 func isOffered(p *state.IdentityProvider, client string) bool {
-	return !p.GetDisabled() && (len(p.GetClients()) == 0 || slices.Contains(p.GetClients(), client))
+	return !p.GetDisabled() && p.Serves(client)
 }
 
 // Redirect describes how to send a browser to a provider or SAML application.

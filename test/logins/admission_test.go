@@ -55,3 +55,17 @@ func TestARecheckWithoutTheGroupsConfirmsNothingAndKeepsTheRoles(t *testing.T) {
 	form := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {g.tokens.Field("refresh_token")}}
 	assert.Equal(t, "temporarily_unavailable", s.clients["web"].Expect(503, "POST", "/oauth2/token", form).Field("error"))
 }
+
+func TestASessionCountsOnlyAtItsProvidersClients(t *testing.T) {
+	t.Parallel()
+	s, b := newVendorSite(t, testpeer.Okta, nodeOptions{}), newBrowser(t, "ada")
+	s.newGrant(b, "wiki", online)
+	s.newGrant(b, "web", online)
+
+	s.patch("identity-providers/corp", object{"clients": []string{"web"}})
+	assert.Equal(t, "login_required", s.authorize(b, "wiki", online, "prompt", "none").Get("error"))
+	assert.NotNil(t, s.tryGrant(b, "web", online, "prompt", "none"))
+
+	s.patch("identity-providers/corp", object{"clients": []string{"web", "wiki"}})
+	assert.NotNil(t, s.tryGrant(b, "wiki", online, "prompt", "none"))
+}
