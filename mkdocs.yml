@@ -218,6 +218,7 @@ nav:
           - operate/runbooks/KeyraftTwoClusters.md
           - operate/runbooks/KeyraftLeaderFlapping.md
           - operate/runbooks/KeyraftNoBackup.md
+          - operate/runbooks/KeyraftSilentCopy.md
           - operate/runbooks/KeyraftNoLeader.md
           - operate/runbooks/KeyraftNoSpareVoter.md
           - operate/runbooks/KeyraftNodeBehind.md

@@ -95,7 +95,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 		return member.RestoreResult{}, err
 	}
 	// Always send a first message, so that the leader also validates an empty backup.
-	first := &peer.Chunk{Foreign: opts.Foreign, Exact: opts.Exact, DryRun: opts.DryRun, Caller: caller}
+	first := &peer.Chunk{Foreign: opts.Foreign, Replace: opts.Replace, Exact: opts.Exact, DryRun: opts.DryRun, Caller: caller}
 	if err := stream.Send(first); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
@@ -160,7 +160,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	}
 
 	opts := member.RestoreOptions{
-		Foreign: first.GetForeign(), Exact: first.GetExact(), DryRun: first.GetDryRun(),
+		Foreign: first.GetForeign(), Replace: first.GetReplace(), Exact: first.GetExact(), DryRun: first.GetDryRun(),
 	}
 	caller := &state.CallerToken{}
 	if err := proto.Unmarshal(first.GetCaller(), caller); err != nil {
@@ -316,7 +316,7 @@ func (b *backups) prepare(ctx context.Context, backup io.Reader, w io.Writer, op
 	scratch := filepath.Join(b.cfg.DataDir, restoreDir, "scratch")
 	report, err := fsm.PrepareRestore(backup, w, scratch, b.scratchOptions(), fsm.RestorePlan{
 		Now: b.fsm.View(), Head: b.highestHead(ctx), Index: b.group.raft.LastIndex() + 1, Clock: b.clock.EntryTime(b.fsm.View().Clock()),
-		Foreign: opts.Foreign, Exact: opts.Exact,
+		Foreign: opts.Foreign, Replace: opts.Replace, Exact: opts.Exact,
 		SealCheck: b.keys.CheckKeyOf, Reseal: b.resealKey,
 	})
 	if err != nil {

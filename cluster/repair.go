@@ -40,7 +40,7 @@ func CheckDataFolder(dir string) error {
 }
 
 func identityError(dir string, cause error) error {
-	return fmt.Errorf("this node cannot continue with its data folder: %w; put %s back from a copy, or move %s away and then either join again ('keyraft operator remove ID', 'keyraft operator join-token') or, if no other node has the data, restore a backup into a new cluster ('keyraft operator snapshot restore FILE --foreign')",
+	return fmt.Errorf("this node cannot continue with its data folder: %w; put %s back from a copy, or move %s away and then either join again ('keyraft operator remove ID', 'keyraft operator join-token') or, if no other node has the data, restore a backup into a new cluster ('keyraft operator snapshot restore FILE --foreign --replace')",
 		cause, identityFile, dir)
 }
 
@@ -282,7 +282,7 @@ func repairFolder(dir string, out *RepairResult) (folder string, err error) {
 		return folder, moveAside(dir, folder, stateDir)
 	}
 	if alone {
-		return "", errors.New("nothing was changed: the log or the snapshot is damaged, and this node is its cluster's only member; move the folder away, create a new cluster and run 'keyraft operator snapshot restore FILE --foreign' with a backup")
+		return "", errors.New("nothing was changed: the log or the snapshot is damaged, and this node is its cluster's only member; move the folder away, create a new cluster and run 'keyraft operator snapshot restore FILE --foreign --replace' with a backup")
 	}
 
 	out.Next = "start the node while a majority of the voters runs; it fetches its data from the leader"

@@ -273,7 +273,7 @@ func (sc *scrubber) stopForDamage(ctx context.Context, cause error) {
 
 	if alone && errors.Is(cause, errLogGone) {
 		if path, err := sc.saveLastBackup(ctx); err == nil {
-			sc.cfg.Fatal(fmt.Errorf("%w, and this node is its cluster's only voter; it has saved all its data in %s: move the data folder away, create a new cluster and run 'keyraft operator snapshot restore FILE --foreign' with that file", cause, path))
+			sc.cfg.Fatal(fmt.Errorf("%w, and this node is its cluster's only voter; it has saved all its data in %s: move the data folder away, create a new cluster and run 'keyraft operator snapshot restore FILE --foreign --replace' with that file", cause, path))
 			return
 		}
 	}

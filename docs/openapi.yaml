@@ -181,6 +181,8 @@ paths:
   /admin/v1/cluster/members/{id}/promote: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1members~1{id}~1promote'}
   /admin/v1/cluster/transfer-leader: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1transfer-leader'}
   /admin/v1/cluster/reset-clock: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1reset-clock'}
+  /admin/v1/cluster/resume: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1resume'}
+  /admin/v1/cluster/issuer: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1issuer'}
   /admin/v1/cluster/join-tokens: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1join-tokens'}
   /admin/v1/cluster/checksum: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1checksum'}
   /admin/v1/cluster/keys: {$ref: 'openapi/cluster.yaml#/paths/~1admin~1v1~1cluster~1keys'}

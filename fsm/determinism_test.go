@@ -69,6 +69,9 @@ func (d commandGen) command() command.Command {
 		}
 		return &command.SetFeatureLevel{Level: rapid.Uint32Range(0, command.Level).Draw(d.T, "level")}
 	case 5:
+		if d.flag("resume") {
+			return &command.ResumeCopy{}
+		}
 		return &command.SetIssuer{Issuer: d.pick("issuer", "", "https://a", "https://b"), Fixed: d.flag("fixed")}
 	case 6:
 		if d.flag("a second tenant") {

@@ -51,6 +51,7 @@ func goldenCases() []goldenCase {
 		},
 		{name: "set_feature_level", after: "bootstrap", make: &command.SetFeatureLevel{Level: 1}},
 		{name: "continue_migration", after: "bootstrap", make: &command.ContinueMigration{}},
+		{name: "resume_copy", after: "bootstrap", make: &command.ResumeCopy{}},
 		{name: "set_issuer", after: "bootstrap", make: &command.SetIssuer{Issuer: "https://login.example", Fixed: true}},
 		{name: "put_tenant", after: "bootstrap", make: &command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: "Acme",
 			Settings: &state.TenantSettings{

@@ -20,6 +20,7 @@ import (
 // A restore makes the state the backup's, and ends all earlier sessions and tokens (ADR 18). restore.run has the steps:
 //
 //   - restore_cluster.go keeps what the cluster has of itself: its identity, members, keys and gateways.
+//   - restore_copy.go silences a copy of another cluster.
 //   - restore_records.go has the closed list of what else never goes back.
 //   - restore_bin.go makes the bin the backup's.
 //   - restore_tokens.go ends the tokens, and lets API keys go on.
@@ -33,6 +34,7 @@ type RestorePlan struct {
 	Index   uint64      // an unused index after the end of the log
 	Clock   int64       // milliseconds
 	Foreign bool        // accept a backup of another cluster
+	Replace bool        // this cluster takes the place of the backup's, and is no copy
 	Exact   bool        // of the closed list, keep only the revocations
 	// SealCheck, if set, checks that this cluster has the sealing key of a sealed value.
 	SealCheck func(value []byte) error
@@ -199,10 +201,10 @@ func (r *restore) run() (err error) {
 	r.skipLostEvents(max(r.backup.Head(), r.running.Head(), r.plan.Head))
 
 	r.copyTables()
-	r.pauseForeignWebhooks()
 	if err := r.keepCluster(); err != nil {
 		return err
 	}
+	r.silenceCopy()
 	r.keepGateways()
 	r.pruneAuditFeed()
 	r.keepRevocations()

@@ -108,6 +108,8 @@ func (s step) run(c command.Command) command.Result {
 		return s.setFeatureLevel(c)
 	case *command.ContinueMigration:
 		return s.continueMigration()
+	case *command.ResumeCopy:
+		return s.resumeCopy()
 	case *command.SetIssuer:
 		return s.setIssuer(c)
 	case *command.PutTenant:

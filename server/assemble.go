@@ -212,8 +212,8 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	}
 
 	if result.Err() == nil {
-		s.queueSignOuts(leaver)
-		if s.cfg.forkOf == nil {
+		if s.cfg.forkOf == nil && !s.node.LocalView().Cluster().GetIsCopy() {
+			s.queueSignOuts(leaver)
 			s.providerLogins.RevokeAtProviders(endedLogins)
 		}
 		result = s.awaitAPIChange(ctx, c, result)
@@ -252,6 +252,9 @@ func (s *Services) explainRejection(ctx context.Context, c command.Command, reas
 // request in ctx was sent to a tenant's custom host name, the view records that name.
 func (s *Services) View(ctx context.Context, f state.Freshness) (*state.View, error) {
 	v, err := s.Outage.View(ctx, f)
+	if isSilenced(ctx, v) {
+		return nil, errCopy
+	}
 	return v.ForHost(httpapi.TenantHost(ctx)).WatchedBy(httpapi.WatchOf(ctx)), err
 }
 

@@ -42,20 +42,20 @@ func (s *Server) leaderJobs() []cluster.Job {
 		job("backup", s.backupCheckInterval(), s.runBackups),
 		job("audit-retention", 10*time.Minute, func(ctx context.Context) error { return s.services.trimmer.Run(ctx) }),
 		job("key-manager-keys", time.Second, func(ctx context.Context) error { return s.services.managerKeys.Run(ctx) }),
-		job("signal-streams", time.Second, func(ctx context.Context) error { return s.services.signals.Run(ctx) }),
-		job("webhooks", time.Second, func(ctx context.Context) error { return s.services.webhooks.Run(ctx) }),
-		job("recheck-owners", 5*time.Minute, func(ctx context.Context) error { return s.services.RecheckOwners(ctx) }),
+		job("signal-streams", time.Second, outward(func(ctx context.Context) error { return s.services.signals.Run(ctx) })),
+		job("webhooks", time.Second, outward(func(ctx context.Context) error { return s.services.webhooks.Run(ctx) })),
+		job("recheck-owners", 5*time.Minute, outward(func(ctx context.Context) error { return s.services.RecheckOwners(ctx) })),
 		job("deleted-tenants", time.Second, func(ctx context.Context) error {
 			return (&tenants.Eraser{View: s.services.View, Propose: s.services.Propose}).Run(audit.WithOrigin(ctx, origin))
 		}),
 		job("counts", counts.LogEvery, func(ctx context.Context) error { return s.services.Counts.Log(ctx) }),
 		job("silent-gateways", 5*time.Second, func(ctx context.Context) error { return s.services.pollers.CloseSilent(ctx) }),
-		job("pending-changes", 2*time.Second, func(ctx context.Context) error { return s.services.apps.RunPendingChanges(ctx) }),
+		job("pending-changes", 2*time.Second, outward(func(ctx context.Context) error { return s.services.apps.RunPendingChanges(ctx) })),
 		job("api-changes", time.Second, func(ctx context.Context) error { return s.services.ResumeAPIChanges(ctx) }),
 		job("group-changes", time.Second, func(ctx context.Context) error { return s.services.ResumeGroupChanges(ctx) }),
 		job("api-key-reviews", time.Second, func(ctx context.Context) error { return s.services.apiKeys.RunReviews(ctx) }),
-		job("team-mails", 5*time.Second, func(ctx context.Context) error { return s.services.Mail.TellTeams(ctx) }),
-		job("compare-key-managers", 10*time.Minute, func(ctx context.Context) error { return s.services.apps.RunCompare(ctx) }),
+		job("team-mails", 5*time.Second, outward(func(ctx context.Context) error { return s.services.Mail.TellTeams(ctx) })),
+		job("compare-key-managers", 10*time.Minute, outward(func(ctx context.Context) error { return s.services.apps.RunCompare(ctx) })),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -30,8 +31,16 @@ func (s *Server) printReady() error {
 	}
 
 	showsToken := s.cfg.Dev || s.cfg.AdminTokenFile == "" || s.adminTokenUnshown
-	if s.creds.AdminToken != "" && showsToken {
+	switch {
+	case s.creds.AdminToken == "" || !showsToken:
+	case s.cfg.Dev || s.cfg.Terminal:
 		line["admin_token"] = s.creds.AdminToken
+	default: // the output of a service goes into a log, which many can read
+		file := filepath.Join(s.cfg.Data, shownAdminFile)
+		if err := storage.WriteFile(file, []byte(s.creds.AdminToken+"\n")); err != nil {
+			return fmt.Errorf("save the first admin token: %w", err)
+		}
+		line["admin_token_file"] = file
 	}
 	if s.cfg.Dev {
 		for name, value := range map[string]string{

@@ -280,12 +280,13 @@ func (s *Server) clusterOperations() adminapi.Cluster {
 			_, err := n.Backup(ctx, w)
 			return err
 		},
-		Quorum:     n.ReadQuorum,
-		Setup:      s.describeSetup(),
-		Metrics:    s.collectCounters,
-		ResetClock: s.resetClock,
-		RotateCA:   n.RotateCA,
-		Sealing:    n.ListSealing,
+		Quorum:      n.ReadQuorum,
+		Setup:       s.describeSetup(),
+		Metrics:     s.collectCounters,
+		ResetClock:  s.resetClock,
+		ParseIssuer: s.cfg.ParseIssuer,
+		RotateCA:    n.RotateCA,
+		Sealing:     n.ListSealing,
 		RotateGossipKey: func(ctx context.Context, pool string) error {
 			_, err := n.RotateGossipKey(ctx, pool)
 			return err

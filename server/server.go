@@ -163,7 +163,7 @@ func (s *Server) buildServices() (err error) {
 	s.buildBackups()
 	close(s.assembled)
 	s.settings = &settingsCheck{own: sharedSettings(&s.cfg.Config), nodes: s.node, log: s.log}
-	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector(), s.newClusterCollector())
+	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector(), s.newCopyCollector(), s.newClusterCollector())
 	s.reg.MustRegister(s.newOutageCollectors()...)
 	s.rows = newTableRows(s.node.LocalView)
 	if err := s.buildHTTP(); err != nil {
@@ -627,30 +627,4 @@ func (s *Server) checkStarted() error {
 		return err
 	}
 	return s.checkSigningKey()
-}
-
-// updateIssuer changes the cluster's issuer to the configured one. With --dev and no configured issuer, the
-// node that created the cluster uses its own URL.
-func (s *Server) updateIssuer(ctx context.Context) error {
-	want, fixed := s.cfg.Issuer, s.cfg.Issuer != ""
-	if !fixed && s.cfg.Dev && s.creds.AdminToken != "" {
-		want = s.url
-	}
-	v := s.node.LocalView()
-	c := v.Cluster()
-	if want == "" || c.GetIssuer() == want && c.GetIssuerFixed() == fixed {
-		return nil
-	}
-	if c.GetIssuerFixed() && !fixed {
-		return nil // never replace a configured issuer with a node address
-	}
-	r, err := s.node.Propose(ctx, &command.SetIssuer{Issuer: want, Fixed: fixed})
-	if err != nil {
-		s.log.Warn("the issuer could not be changed now", "issuer", want, "error", err)
-		return nil
-	}
-	if fixed && c.GetIssuer() != want && r.Err() == nil {
-		s.log.Warn("this node has changed the issuer of the whole cluster; set the same issuer on every node", "old", c.GetIssuer(), "new", want)
-	}
-	return r.Err()
 }

@@ -97,8 +97,11 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 	require.NoError(t, err, "the token is not kept")
 
 	runUntilReady(t, cfg, func(ready map[string]any) {
-		token, _ := ready["admin_token"].(string)
-		require.NotEmpty(t, token, "the second start shows no admin token: %v", ready)
+		assert.Nil(t, ready["admin_token"], "a log would keep it")
+		file, _ := ready["admin_token_file"].(string)
+		saved, err := os.ReadFile(file)
+		require.NoError(t, err, "the second start names no admin token: %v", ready)
+		token := string(bytes.TrimSpace(saved))
 		if raw, err := os.ReadFile(filepath.Join(dir, adminFile)); err == nil && bytes.Contains(raw, []byte(token)) {
 			t.Error("I6: the token lies in clear text in the data folder")
 		}
@@ -116,7 +119,7 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 	_, err = os.Stat(filepath.Join(dir, adminFile))
 	assert.ErrorIs(t, err, os.ErrNotExist, "a token that was shown is still kept")
 	runUntilReady(t, cfg, func(ready map[string]any) {
-		assert.Nil(t, ready["admin_token"], "the token was shown twice")
+		assert.Nil(t, ready["admin_token_file"], "the token was shown twice")
 	})
 }
 

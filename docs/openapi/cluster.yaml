@@ -361,6 +361,53 @@ paths:
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '415': {$ref: 'common.yaml#/components/responses/P415'}
+  /admin/v1/cluster/resume:
+    post:
+      operationId: resumeCopy
+      tags: [Cluster]
+      summary: Let a restored copy act in place of the original
+      description: >-
+        A cluster that was restored from another's backup sends no webhooks, reads no signals, and leaves key
+        managers alone until this call. In any other cluster, nothing changes.
+      security: [{adminToken: []}]
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Empty'}
+      responses:
+        '200':
+          description: The cluster is no silent copy
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Empty'}
+        <<: *problems
+        '413': {$ref: 'common.yaml#/components/responses/P413'}
+        '415': {$ref: 'common.yaml#/components/responses/P415'}
+  /admin/v1/cluster/issuer:
+    post:
+      operationId: setIssuer
+      tags: [Cluster]
+      summary: Change the issuer of the whole cluster
+      description: >-
+        New tokens name the new issuer. Keyraft and its gateways go on accepting those of the last eight.
+      security: [{adminToken: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ClusterIssuer'}
+      responses:
+        '200':
+          description: The issuer in its normal form
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ClusterIssuer'}
+        <<: *problems
+        '413': {$ref: 'common.yaml#/components/responses/P413'}
+        '415': {$ref: 'common.yaml#/components/responses/P415'}
   /admin/v1/cluster/join-tokens:
     post:
       operationId: createJoinToken
@@ -606,13 +653,15 @@ paths:
         `exact` shortens that list to the revocations. Read the answer of a `dry_run` first, which changes nothing.
 
         The leader first saves a safety backup, and answers 503 `safety_backup_failed` if it cannot. `foreign` allows a
-        snapshot from another cluster, unless the two have gone separate ways since an earlier restore.
+        snapshot from another cluster, unless the two have gone separate ways since an earlier restore. This cluster
+        is then a silent copy until it is resumed, unless `replace` says that it takes the other's place.
 
         Nothing is restored if the caller's token ends first. The answer is 401 if it ends during the upload, and 403
         `forbidden` if it ends after that.
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Foreign'
+        - {name: replace, in: query, schema: {type: string, enum: ['true', 'false']}}
         - {name: exact, in: query, schema: {type: string, enum: ['true', 'false']}}
         - {name: dry_run, in: query, schema: {type: string, enum: ['true', 'false']}}
       requestBody:
@@ -636,6 +685,11 @@ components:
     Foreign: {name: foreign, in: query, schema: {type: string, enum: ['true', 'false']}}
   schemas:
     Empty: {type: object, properties: {}}
+    ClusterIssuer:
+      type: object
+      required: [issuer]
+      properties:
+        issuer: {type: string}
     Health:
       type: object
       required: [status]

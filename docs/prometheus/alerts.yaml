@@ -294,6 +294,15 @@ groups:
           description: "No backup was stored and verified for {{ $value | humanizeDuration }}."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftNoBackup.md
 
+      - alert: KeyraftSilentCopy
+        expr: max by (cluster, job) (keyraft_silent_copy) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyraft cluster {{ $labels.cluster }} is a silent copy"
+          description: "It was restored from another cluster's backup, and neither sends webhooks nor reads signals."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftSilentCopy.md
+
   - name: keyraft-gateways
     rules:
       - alert: KeyraftGatewayDown

@@ -21,3 +21,15 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="KeyraftNoBackup", alertstate="firing", cluster="never", job="keyraft", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="KeyraftNoBackup", alertstate="firing", cluster="hourly", job="keyraft", severity="warning"}', value: 1}
+
+  - name: a copy alerts once, until it is resumed
+    interval: 5m
+    input_series:
+      - {series: 'keyraft_silent_copy{job="keyraft", cluster="silent", instance="n1"}', values: '1x12'}
+      - {series: 'keyraft_silent_copy{job="keyraft", cluster="silent", instance="n2"}', values: '1x12'}
+      - {series: 'keyraft_silent_copy{job="keyraft", cluster="resumed", instance="n1"}', values: '1x5 0x7'}
+    promql_expr_test:
+      - expr: 'ALERTS{alertname="KeyraftSilentCopy", alertstate="firing"}'
+        eval_time: 1h
+        exp_samples:
+          - {labels: 'ALERTS{alertname="KeyraftSilentCopy", alertstate="firing", cluster="silent", job="keyraft", severity="warning"}', value: 1}

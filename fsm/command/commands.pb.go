@@ -354,6 +354,43 @@ func (*ContinueMigration) Descriptor() ([]byte, []int) {
 	return file_fsm_command_commands_proto_rawDescGZIP(), []int{5}
 }
 
+// ResumeCopy lets a cluster that was restored from another's backup act in its place.
+type ResumeCopy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeCopy) Reset() {
+	*x = ResumeCopy{}
+	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeCopy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeCopy) ProtoMessage() {}
+
+func (x *ResumeCopy) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeCopy.ProtoReflect.Descriptor instead.
+func (*ResumeCopy) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{6}
+}
+
 type SetIssuer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Issuer        string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
@@ -364,7 +401,7 @@ type SetIssuer struct {
 
 func (x *SetIssuer) Reset() {
 	*x = SetIssuer{}
-	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	mi := &file_fsm_command_commands_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -376,7 +413,7 @@ func (x *SetIssuer) String() string {
 func (*SetIssuer) ProtoMessage() {}
 
 func (x *SetIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	mi := &file_fsm_command_commands_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -389,7 +426,7 @@ func (x *SetIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetIssuer.ProtoReflect.Descriptor instead.
 func (*SetIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{6}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SetIssuer) GetIssuer() string {
@@ -416,7 +453,7 @@ type PutTenant struct {
 
 func (x *PutTenant) Reset() {
 	*x = PutTenant{}
-	mi := &file_fsm_command_commands_proto_msgTypes[7]
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +465,7 @@ func (x *PutTenant) String() string {
 func (*PutTenant) ProtoMessage() {}
 
 func (x *PutTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[7]
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +478,7 @@ func (x *PutTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTenant.ProtoReflect.Descriptor instead.
 func (*PutTenant) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{7}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutTenant) GetTenant() *state.Tenant {
@@ -469,7 +506,7 @@ type PutClient struct {
 
 func (x *PutClient) Reset() {
 	*x = PutClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +518,7 @@ func (x *PutClient) String() string {
 func (*PutClient) ProtoMessage() {}
 
 func (x *PutClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +531,7 @@ func (x *PutClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClient.ProtoReflect.Descriptor instead.
 func (*PutClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PutClient) GetClient() *state.Client {
@@ -523,7 +560,7 @@ type EndLeakedSecrets struct {
 
 func (x *EndLeakedSecrets) Reset() {
 	*x = EndLeakedSecrets{}
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -535,7 +572,7 @@ func (x *EndLeakedSecrets) String() string {
 func (*EndLeakedSecrets) ProtoMessage() {}
 
 func (x *EndLeakedSecrets) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -548,7 +585,7 @@ func (x *EndLeakedSecrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndLeakedSecrets.ProtoReflect.Descriptor instead.
 func (*EndLeakedSecrets) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EndLeakedSecrets) GetTenant() string {
@@ -585,7 +622,7 @@ type DeleteClient struct {
 
 func (x *DeleteClient) Reset() {
 	*x = DeleteClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +634,7 @@ func (x *DeleteClient) String() string {
 func (*DeleteClient) ProtoMessage() {}
 
 func (x *DeleteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +647,7 @@ func (x *DeleteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClient.ProtoReflect.Descriptor instead.
 func (*DeleteClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteClient) GetTenant() string {
@@ -662,7 +699,7 @@ type IssueOpaque struct {
 
 func (x *IssueOpaque) Reset() {
 	*x = IssueOpaque{}
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +711,7 @@ func (x *IssueOpaque) String() string {
 func (*IssueOpaque) ProtoMessage() {}
 
 func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +724,7 @@ func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueOpaque.ProtoReflect.Descriptor instead.
 func (*IssueOpaque) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *IssueOpaque) GetHash() []byte {
@@ -738,7 +775,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +787,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +800,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Revoke) GetTenant() string {
@@ -842,7 +879,7 @@ type Consume struct {
 
 func (x *Consume) Reset() {
 	*x = Consume{}
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +891,7 @@ func (x *Consume) String() string {
 func (*Consume) ProtoMessage() {}
 
 func (x *Consume) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +904,7 @@ func (x *Consume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consume.ProtoReflect.Descriptor instead.
 func (*Consume) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Consume) GetTenant() string {
@@ -917,7 +954,7 @@ type PutSigningKey struct {
 
 func (x *PutSigningKey) Reset() {
 	*x = PutSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +966,7 @@ func (x *PutSigningKey) String() string {
 func (*PutSigningKey) ProtoMessage() {}
 
 func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +979,7 @@ func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSigningKey.ProtoReflect.Descriptor instead.
 func (*PutSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutSigningKey) GetKey() *state.SigningKey {
@@ -995,7 +1032,7 @@ type ReplaceKeys struct {
 
 func (x *ReplaceKeys) Reset() {
 	*x = ReplaceKeys{}
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1044,7 @@ func (x *ReplaceKeys) String() string {
 func (*ReplaceKeys) ProtoMessage() {}
 
 func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1057,7 @@ func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceKeys.ProtoReflect.Descriptor instead.
 func (*ReplaceKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplaceKeys) GetTenant() string {
@@ -1074,7 +1111,7 @@ type RotateSigningKey struct {
 
 func (x *RotateSigningKey) Reset() {
 	*x = RotateSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1123,7 @@ func (x *RotateSigningKey) String() string {
 func (*RotateSigningKey) ProtoMessage() {}
 
 func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1136,7 @@ func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSigningKey.ProtoReflect.Descriptor instead.
 func (*RotateSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RotateSigningKey) GetTenant() string {
@@ -1159,7 +1196,7 @@ type DropSigningKey struct {
 
 func (x *DropSigningKey) Reset() {
 	*x = DropSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1208,7 @@ func (x *DropSigningKey) String() string {
 func (*DropSigningKey) ProtoMessage() {}
 
 func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1221,7 @@ func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSigningKey.ProtoReflect.Descriptor instead.
 func (*DropSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DropSigningKey) GetTenant() string {
@@ -1234,7 +1271,7 @@ type NoteKeySetUse struct {
 
 func (x *NoteKeySetUse) Reset() {
 	*x = NoteKeySetUse{}
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1283,7 @@ func (x *NoteKeySetUse) String() string {
 func (*NoteKeySetUse) ProtoMessage() {}
 
 func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1296,7 @@ func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeySetUse.ProtoReflect.Descriptor instead.
 func (*NoteKeySetUse) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NoteKeySetUse) GetTenant() string {
@@ -1293,7 +1330,7 @@ type PutClusterKey struct {
 
 func (x *PutClusterKey) Reset() {
 	*x = PutClusterKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1342,7 @@ func (x *PutClusterKey) String() string {
 func (*PutClusterKey) ProtoMessage() {}
 
 func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1355,7 @@ func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterKey.ProtoReflect.Descriptor instead.
 func (*PutClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PutClusterKey) GetKey() *state.ClusterKey {
@@ -1345,7 +1382,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1357,7 +1394,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1370,7 +1407,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutJoinToken) GetHash() []byte {
@@ -1399,7 +1436,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1411,7 +1448,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1424,7 +1461,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Join) GetHash() []byte {
@@ -1457,7 +1494,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1506,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1519,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutNode) GetNode() *state.Node {
@@ -1502,7 +1539,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1514,7 +1551,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1564,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1554,7 +1591,7 @@ type PutGateway struct {
 
 func (x *PutGateway) Reset() {
 	*x = PutGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1603,7 @@ func (x *PutGateway) String() string {
 func (*PutGateway) ProtoMessage() {}
 
 func (x *PutGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1616,7 @@ func (x *PutGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGateway.ProtoReflect.Descriptor instead.
 func (*PutGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PutGateway) GetGateway() *state.Gateway {
@@ -1605,7 +1642,7 @@ type DeleteGateway struct {
 
 func (x *DeleteGateway) Reset() {
 	*x = DeleteGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1654,7 @@ func (x *DeleteGateway) String() string {
 func (*DeleteGateway) ProtoMessage() {}
 
 func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1667,7 @@ func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateway.ProtoReflect.Descriptor instead.
 func (*DeleteGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteGateway) GetId() string {
@@ -1650,7 +1687,7 @@ type PutAdminToken struct {
 
 func (x *PutAdminToken) Reset() {
 	*x = PutAdminToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[26]
+	mi := &file_fsm_command_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1699,7 @@ func (x *PutAdminToken) String() string {
 func (*PutAdminToken) ProtoMessage() {}
 
 func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[26]
+	mi := &file_fsm_command_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1712,7 @@ func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAdminToken.ProtoReflect.Descriptor instead.
 func (*PutAdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PutAdminToken) GetHash() []byte {
@@ -1702,7 +1739,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_fsm_command_commands_proto_msgTypes[27]
+	mi := &file_fsm_command_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1714,7 +1751,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[27]
+	mi := &file_fsm_command_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1727,7 +1764,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{27}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RecordBackup) GetBackup() *state.StoredBackup {
@@ -1752,7 +1789,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[28]
+	mi := &file_fsm_command_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1801,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[28]
+	mi := &file_fsm_command_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1814,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{28}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1833,7 +1870,10 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x06voters\x18\x02 \x03(\x03R\x06voters:\x11\x88\xb5\x18\x03\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\xc0\xb5\x18\x01\"6\n" +
 	"\x0fSetFeatureLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level:\r\x88\xb5\x18\x04\x92\xb5\x18\x01\x16\xa8\xb5\x18\x02\"'\n" +
-	"\x11ContinueMigration:\x12\x88\xb5\x18\xc8\x01\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\xc0\xb5\x18\x01\"D\n" +
+	"\x11ContinueMigration:\x12\x88\xb5\x18\xc8\x01\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\xc0\xb5\x18\x01\"\x18\n" +
+	"\n" +
+	"ResumeCopy:\n" +
+	"\x88\xb5\x18\xf9\x01\x92\xb5\x18\x01\x16\"D\n" +
 	"\tSetIssuer\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x14\n" +
 	"\x05fixed\x18\x02 \x01(\bR\x05fixed:\t\x88\xb5\x18\x05\x92\xb5\x18\x01\x16\"`\n" +
@@ -1962,7 +2002,7 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_fsm_command_commands_proto_goTypes = []any{
 	(*Bootstrap)(nil),          // 0: keyraft.command.v1.Bootstrap
 	(*TermStart)(nil),          // 1: keyraft.command.v1.TermStart
@@ -1970,59 +2010,60 @@ var file_fsm_command_commands_proto_goTypes = []any{
 	(*ClockAdvance)(nil),       // 3: keyraft.command.v1.ClockAdvance
 	(*SetFeatureLevel)(nil),    // 4: keyraft.command.v1.SetFeatureLevel
 	(*ContinueMigration)(nil),  // 5: keyraft.command.v1.ContinueMigration
-	(*SetIssuer)(nil),          // 6: keyraft.command.v1.SetIssuer
-	(*PutTenant)(nil),          // 7: keyraft.command.v1.PutTenant
-	(*PutClient)(nil),          // 8: keyraft.command.v1.PutClient
-	(*EndLeakedSecrets)(nil),   // 9: keyraft.command.v1.EndLeakedSecrets
-	(*DeleteClient)(nil),       // 10: keyraft.command.v1.DeleteClient
-	(*IssueOpaque)(nil),        // 11: keyraft.command.v1.IssueOpaque
-	(*Revoke)(nil),             // 12: keyraft.command.v1.Revoke
-	(*Consume)(nil),            // 13: keyraft.command.v1.Consume
-	(*PutSigningKey)(nil),      // 14: keyraft.command.v1.PutSigningKey
-	(*ReplaceKeys)(nil),        // 15: keyraft.command.v1.ReplaceKeys
-	(*RotateSigningKey)(nil),   // 16: keyraft.command.v1.RotateSigningKey
-	(*DropSigningKey)(nil),     // 17: keyraft.command.v1.DropSigningKey
-	(*NoteKeySetUse)(nil),      // 18: keyraft.command.v1.NoteKeySetUse
-	(*PutClusterKey)(nil),      // 19: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),       // 20: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),               // 21: keyraft.command.v1.Join
-	(*PutNode)(nil),            // 22: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),         // 23: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),         // 24: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),      // 25: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),      // 26: keyraft.command.v1.PutAdminToken
-	(*RecordBackup)(nil),       // 27: keyraft.command.v1.RecordBackup
-	(*Expire)(nil),             // 28: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),      // 29: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),       // 30: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),   // 31: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),         // 32: keyraft.state.v1.Node
-	(*state.Client)(nil),       // 33: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil),  // 34: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),   // 35: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),    // 36: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),      // 37: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),   // 38: keyraft.state.v1.AdminToken
-	(*state.StoredBackup)(nil), // 39: keyraft.state.v1.StoredBackup
+	(*ResumeCopy)(nil),         // 6: keyraft.command.v1.ResumeCopy
+	(*SetIssuer)(nil),          // 7: keyraft.command.v1.SetIssuer
+	(*PutTenant)(nil),          // 8: keyraft.command.v1.PutTenant
+	(*PutClient)(nil),          // 9: keyraft.command.v1.PutClient
+	(*EndLeakedSecrets)(nil),   // 10: keyraft.command.v1.EndLeakedSecrets
+	(*DeleteClient)(nil),       // 11: keyraft.command.v1.DeleteClient
+	(*IssueOpaque)(nil),        // 12: keyraft.command.v1.IssueOpaque
+	(*Revoke)(nil),             // 13: keyraft.command.v1.Revoke
+	(*Consume)(nil),            // 14: keyraft.command.v1.Consume
+	(*PutSigningKey)(nil),      // 15: keyraft.command.v1.PutSigningKey
+	(*ReplaceKeys)(nil),        // 16: keyraft.command.v1.ReplaceKeys
+	(*RotateSigningKey)(nil),   // 17: keyraft.command.v1.RotateSigningKey
+	(*DropSigningKey)(nil),     // 18: keyraft.command.v1.DropSigningKey
+	(*NoteKeySetUse)(nil),      // 19: keyraft.command.v1.NoteKeySetUse
+	(*PutClusterKey)(nil),      // 20: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),       // 21: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),               // 22: keyraft.command.v1.Join
+	(*PutNode)(nil),            // 23: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),         // 24: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),         // 25: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),      // 26: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),      // 27: keyraft.command.v1.PutAdminToken
+	(*RecordBackup)(nil),       // 28: keyraft.command.v1.RecordBackup
+	(*Expire)(nil),             // 29: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),      // 30: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),       // 31: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),   // 32: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),         // 33: keyraft.state.v1.Node
+	(*state.Client)(nil),       // 34: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil),  // 35: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),   // 36: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),    // 37: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),      // 38: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),   // 39: keyraft.state.v1.AdminToken
+	(*state.StoredBackup)(nil), // 40: keyraft.state.v1.StoredBackup
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	29, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	30, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	31, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	32, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	30, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	33, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	34, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	35, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	35, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
-	31, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
-	31, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	36, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	32, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	32, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	37, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	38, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	39, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
+	30, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	31, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	32, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	33, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	31, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	34, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	35, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	36, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	36, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	32, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	32, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	37, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	33, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	33, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	38, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	39, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	40, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -2042,7 +2083,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -139,6 +139,7 @@ const (
 	KindReleaseHolders           Kind = 160
 	KindEndLeakedSecrets         Kind = 165
 	KindContinueMigration        Kind = 200
+	KindResumeCopy               Kind = 249
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -276,6 +277,7 @@ func (*ContinueAPIChange) Kind() Kind        { return KindContinueAPIChange }
 func (*ReleaseHolders) Kind() Kind           { return KindReleaseHolders }
 func (*EndLeakedSecrets) Kind() Kind         { return KindEndLeakedSecrets }
 func (*ContinueMigration) Kind() Kind        { return KindContinueMigration }
+func (*ResumeCopy) Kind() Kind               { return KindResumeCopy }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -550,6 +552,8 @@ func newPayload(k Kind) Command {
 		return &EndLeakedSecrets{}
 	case KindContinueMigration:
 		return &ContinueMigration{}
+	case KindResumeCopy:
+		return &ResumeCopy{}
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // ErrFormat0 ends a message about data that must be converted before this build can read it. The data is not damaged.
 var ErrFormat0 = errors.New("a build from before format 1, which stored APIs in another form; nothing was changed. " +
 	"Run 'keyraft operator snapshot save' or 'keyraft operator snapshot rescue' with that build. Then create a cluster with this one, " +
-	"in an empty data folder, and run 'keyraft operator snapshot restore FILE --foreign', which converts a backup of format 0 " +
+	"in an empty data folder, and run 'keyraft operator snapshot restore FILE --foreign --replace', which converts a backup of format 0 " +
 	"(docs/operate/upgrade.md)")
 
 // The tables that format 0 holds in another form, or that tell it from older data.

@@ -44,6 +44,7 @@ type Cluster struct {
 	SourceIndex         uint64        `protobuf:"varint,12,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"` // the index of that backup
 	Ancestors           []string      `protobuf:"bytes,13,rep,name=ancestors,proto3" json:"ancestors,omitempty"`                         // sorted: all clusters whose state has ever come here, also by way of others
 	LostHistory         *LostHistory  `protobuf:"bytes,14,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`  // the latest one
+	IsCopy              bool          `protobuf:"varint,1700,opt,name=is_copy,json=isCopy,proto3" json:"is_copy,omitempty"`              // restored from another cluster's backup, and not yet resumed
 	// Outage mode.
 	UsesOutageMode bool         `protobuf:"varint,15,opt,name=uses_outage_mode,json=usesOutageMode,proto3" json:"uses_outage_mode,omitempty"` // some tenant has, or once had, an outage bound
 	Departures     []*Departure `protobuf:"bytes,16,rep,name=departures,proto3" json:"departures,omitempty"`                                  // of the last day; only with uses_outage_mode
@@ -199,6 +200,13 @@ func (x *Cluster) GetLostHistory() *LostHistory {
 		return x.LostHistory
 	}
 	return nil
+}
+
+func (x *Cluster) GetIsCopy() bool {
+	if x != nil {
+		return x.IsCopy
+	}
+	return false
 }
 
 func (x *Cluster) GetUsesOutageMode() bool {
@@ -1046,7 +1054,7 @@ var File_fsm_state_cluster_proto protoreflect.FileDescriptor
 
 const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xd4\x06\n" +
+	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xee\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1072,7 +1080,8 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\tsource_id\x18\v \x01(\tR\bsourceId\x12!\n" +
 	"\fsource_index\x18\f \x01(\x04R\vsourceIndex\x12\x1c\n" +
 	"\tancestors\x18\r \x03(\tR\tancestors\x12@\n" +
-	"\flost_history\x18\x0e \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12(\n" +
+	"\flost_history\x18\x0e \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12\x18\n" +
+	"\ais_copy\x18\xa4\r \x01(\bR\x06isCopy\x12(\n" +
 	"\x10uses_outage_mode\x18\x0f \x01(\bR\x0eusesOutageMode\x12;\n" +
 	"\n" +
 	"departures\x18\x10 \x03(\v2\x1b.keyraft.state.v1.DepartureR\n" +

@@ -167,6 +167,8 @@ type Cluster struct {
 	RotateCA func(ctx context.Context) (*state.ClusterKey, error)
 	// ResetClock sets the cluster time back to the time on which the voters agree.
 	ResetClock func(ctx context.Context) error
+	// ParseIssuer checks an issuer as the node's configuration does, and returns its normal form.
+	ParseIssuer func(issuer string) (string, error)
 }
 
 // Gateways provides the status of the gateways that poll the cluster.
@@ -207,7 +209,8 @@ func (d *Deps) check() error {
 	}
 	c := &d.Cluster
 	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum, c.Certificates, c.LogLevels,
-		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA, c.SetLogLevel, c.Sealing) {
+		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA, c.SetLogLevel, c.Sealing,
+		c.ParseIssuer) {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)

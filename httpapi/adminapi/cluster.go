@@ -7,9 +7,11 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 const clusterPath = "/admin/v1/cluster"
@@ -35,6 +37,8 @@ func (a *api) clusterEndpoints() []endpoint {
 		{method: "POST", path: clusterPath + "/members/{id}/promote", timeout: membershipTimeout, serve: a.promoteMember},
 		{method: "POST", path: clusterPath + "/transfer-leader", timeout: membershipTimeout, serve: a.transferLeader},
 		{method: "POST", path: clusterPath + "/reset-clock", anyClock: true, timeout: membershipTimeout, serve: a.resetClock},
+		{method: "POST", path: clusterPath + "/resume", serve: a.resumeCopy},
+		{method: "POST", path: clusterPath + "/issuer", serve: a.setIssuer},
 		{method: "POST", path: clusterPath + "/join-tokens", idempotent: true, serve: a.createJoinToken},
 		{method: "GET", path: clusterPath + "/log-level", stale: true, serve: a.getLogLevel},
 		{method: "POST", path: clusterPath + "/log-level", stale: true, timeout: a.WriteTimeout + 5*time.Second, serve: a.setLogLevel},
@@ -124,6 +128,43 @@ func (a *api) resetClock(r *request) error {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, struct{}{})
+}
+
+func (a *api) resumeCopy(r *request) error {
+	if err := r.decodeOptional(&struct{}{}); err != nil {
+		return err
+	}
+	if err := authz.CheckEffects(r.ctx, authz.Members); err != nil {
+		return err
+	}
+	if r.view.Cluster().GetIsCopy() { // below the level of copies, there is no such command
+		if err := command.Propose(a.Propose).Commit(r.ctx, &command.ResumeCopy{}); err != nil {
+			return err
+		}
+	}
+	return r.writeJSON(fasthttp.StatusOK, struct{}{})
+}
+
+func (a *api) setIssuer(r *request) error {
+	var in struct {
+		Issuer string `json:"issuer"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	if err := authz.CheckEffects(r.ctx, authz.Members); err != nil {
+		return err
+	}
+	issuer, err := a.Cluster.ParseIssuer(in.Issuer)
+	if err != nil {
+		return invalidField("issuer", "%v", err)
+	}
+
+	in.Issuer = issuer
+	if err := command.Propose(a.Propose).Commit(r.ctx, &command.SetIssuer{Issuer: issuer, Fixed: true}); err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, in)
 }
 
 // The default and maximum lifetimes of a join token.

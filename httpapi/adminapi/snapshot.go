@@ -37,7 +37,7 @@ func (a *api) snapshotEndpoints() []endpoint {
 		{method: "POST", path: clusterPath + "/backups", backupToken: true, serve: a.confirmBackup},
 		{
 			method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout,
-			query: []string{"foreign", "exact", "dry_run"}, serve: a.restoreSnapshot,
+			query: []string{"foreign", "replace", "exact", "dry_run"}, serve: a.restoreSnapshot,
 		},
 	}
 }
@@ -168,7 +168,8 @@ func (a *api) restoreSnapshot(r *request) error {
 	foreign, err1 := r.boolParam("foreign")
 	exact, err2 := r.boolParam("exact")
 	dryRun, err3 := r.boolParam("dry_run")
-	if err := errors.Join(err1, err2, err3); err != nil {
+	replace, err4 := r.boolParam("replace")
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
 	stream, err := a.openUpload(r)
@@ -181,7 +182,7 @@ func (a *api) restoreSnapshot(r *request) error {
 	}
 	restoring := history.beginTransfer("restore", stream.left, a.Now())
 	restoring.from = stream
-	options := member.RestoreOptions{Foreign: foreign, Exact: exact, DryRun: dryRun}
+	options := member.RestoreOptions{Foreign: foreign, Replace: replace, Exact: exact, DryRun: dryRun}
 	restored, err := a.Cluster.Restore(r.ctx, restoring, options)
 	err = stream.explain(err)
 	restoring.recordResult(err, restored.Epoch, a.Now())

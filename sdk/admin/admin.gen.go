@@ -2312,6 +2312,11 @@ type ClientWithSecret struct {
 	Warnings []string `json:"warnings,omitzero"`
 }
 
+// ClusterIssuer defines model for ClusterIssuer.
+type ClusterIssuer struct {
+	Issuer string `json:"issuer"`
+}
+
 // ClusterKey defines model for ClusterKey.
 type ClusterKey struct {
 	CreatedAt int64  `json:"created_at"`
@@ -7342,6 +7347,7 @@ type RemoveMemberParams struct {
 // RestoreSnapshotParams defines parameters for RestoreSnapshot.
 type RestoreSnapshotParams struct {
 	Foreign Foreign `form:"foreign,omitempty" json:"foreign,omitzero"`
+	Replace bool    `form:"replace,omitempty" json:"replace,omitzero"`
 	Exact   bool    `form:"exact,omitempty" json:"exact,omitzero"`
 	DryRun  bool    `form:"dry_run,omitempty" json:"dry_run,omitzero"`
 }
@@ -8454,6 +8460,12 @@ func RotateGossipKeys(body RotateGossipRequest) Call[RotatedGossip] {
 	return Call[RotatedGossip]{req}
 }
 
+// SetIssuer is POST /admin/v1/cluster/issuer: Change the issuer of the whole cluster.
+func SetIssuer(body ClusterIssuer) Call[ClusterIssuer] {
+	req := Request{Method: "POST", Path: "/admin/v1/cluster/issuer", Body: body}
+	return Call[ClusterIssuer]{req}
+}
+
 // CreateJoinToken is POST /admin/v1/cluster/join-tokens: Create a single-use join token for one node.
 func CreateJoinToken(body JoinTokenRequest) Call[JoinToken] {
 	req := Request{Method: "POST", Path: "/admin/v1/cluster/join-tokens", Body: body}
@@ -8528,6 +8540,12 @@ func ResetClock(body Empty) Call[Empty] {
 	return Call[Empty]{req}
 }
 
+// ResumeCopy is POST /admin/v1/cluster/resume: Let a restored copy act in place of the original.
+func ResumeCopy(body Empty) Call[Empty] {
+	req := Request{Method: "POST", Path: "/admin/v1/cluster/resume", Body: body}
+	return Call[Empty]{req}
+}
+
 // ListSealingKeys is GET /admin/v1/cluster/sealing-keys: List the sealing keys, and whether each is still needed.
 func ListSealingKeys() Call[SealingKeyList] {
 	req := Request{Method: "GET", Path: "/admin/v1/cluster/sealing-keys"}
@@ -8551,6 +8569,7 @@ func RestoreSnapshot(params *RestoreSnapshotParams) Call[Restored] {
 	req := Request{Method: "POST", Path: "/admin/v1/cluster/snapshot"}
 	if params != nil {
 		setQuery(&req, "foreign", params.Foreign)
+		setQuery(&req, "replace", params.Replace)
 		setQuery(&req, "exact", params.Exact)
 		setQuery(&req, "dry_run", params.DryRun)
 	}

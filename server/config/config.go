@@ -22,7 +22,7 @@ type Config struct {
 	DevTLS bool   `key:"dev_tls" help:"In dev mode, serve the API over TLS with a generated certificate."`
 	Data   string `key:"data_dir" default:"./keyraft-data" help:"Folder for this node's state. The data folder must be on a local disk, and only one process may use it."`
 	NodeID string `key:"node_id" help:"Name of this node in the cluster: 1 to 64 lowercase letters, digits or hyphens. Without node_id, the node generates a name at its first start and saves it in the data folder."`
-	Issuer string `key:"issuer" help:"Issuer URL in tokens (RFC 8414). Set the issuer when you create a cluster; the default is the API address. A joining node uses the cluster's issuer."`
+	Issuer string `key:"issuer" help:"Issuer URL in tokens (RFC 8414). Set the issuer when you create a cluster; the default is the API address. Once the cluster has one, only 'keyraft operator set-issuer' changes it."`
 
 	OpenFeatureLevel bool `key:"open_feature_level" help:"For tests: let the cluster rise to a feature level that is not final yet, as dev mode does. A later release may then be unable to read its data."`
 

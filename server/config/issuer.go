@@ -20,20 +20,25 @@ var (
 	reservedPath = lazyregexp.New(`^/(portal|assets|t/[^./]+)(/|$)|^/t$`)
 )
 
-// normalizeIssuer writes the issuer's scheme, host and port as browsers and URL libraries do: in lower case,
-// and without a default port (RFC 3986 §6.2.2.1, §6.2.3). An issuer that was taken over from WSO2 keeps its
-// host and port as they are, because existing APIs compare it byte by byte.
+// ParseIssuer checks an issuer, and writes its scheme, host and port as browsers and URL libraries do: in lower case, and without a
+// default port (RFC 3986 §6.2.2.1, §6.2.3). An issuer that was taken over from WSO2 keeps its host and port as they are, because
+// existing APIs compare it byte by byte.
+func (c Config) ParseIssuer(issuer string) (string, error) {
+	if problem, fix := c.faultOfIssuer(issuer); problem != "" {
+		return "", fmt.Errorf("%s; %s", problem, fix)
+	}
+	if scheme, rest, _ := strings.Cut(issuer, "://"); strings.HasSuffix(rest, oauth.TokenIssuer) {
+		return strings.ToLower(scheme) + "://" + rest, nil
+	}
+	return oauth.Origin(issuer) + oauth.BasePath(issuer), nil
+}
+
 func (c *Config) normalizeIssuer(settings Settings) {
-	k := &checker{}
-	if c.validateIssuer(k); c.Issuer == "" || k.err() != nil {
+	issuer, err := c.ParseIssuer(c.Issuer)
+	if err != nil {
 		return
 	}
-	scheme, rest, _ := strings.Cut(c.Issuer, "://")
-	if strings.HasSuffix(rest, oauth.TokenIssuer) {
-		c.Issuer = strings.ToLower(scheme) + "://" + rest
-	} else {
-		c.Issuer = oauth.Origin(c.Issuer) + oauth.BasePath(c.Issuer)
-	}
+	c.Issuer = issuer
 	for i := range settings {
 		if settings[i].Key == "issuer" {
 			settings[i].Value = c.Issuer
@@ -45,26 +50,35 @@ func (c Config) validateIssuer(k *checker) {
 	if c.Issuer == "" {
 		return // defaults to the API address; Warnings reports this
 	}
-	u, err := url.Parse(c.Issuer)
-	base := oauth.BasePath(c.Issuer)
+	if problem, fix := c.faultOfIssuer(c.Issuer); problem != "" {
+		k.addError("issuer", problem, fix)
+	}
+}
+
+func (c Config) faultOfIssuer(issuer string) (problem, fix string) {
+	u, err := url.Parse(issuer)
+	base := oauth.BasePath(issuer)
 	switch {
 	case err != nil || !oauth.IsHTTPURL(u):
-		k.addError("issuer", fmt.Sprintf("%q is not a URL", truncateLine(c.Issuer)), "write it as https://login.example.com")
-	case !oauth.IsBaseURL(u) || u.ForceQuery || strings.Contains(c.Issuer, "#"):
-		k.addError("issuer", "has a user, query or fragment (RFC 8414 allows none)", "write it as https://login.example.com")
-	case strings.HasSuffix(c.Issuer, "/"):
-		k.addError("issuer", fmt.Sprintf("%q ends with a slash", truncateLine(c.Issuer)), "remove the slash: clients compare issuers byte by byte")
+		return fmt.Sprintf("%q is not a URL", truncateLine(issuer)), "write it as https://login.example.com"
+	case !oauth.IsBaseURL(u) || u.ForceQuery || strings.Contains(issuer, "#"):
+		return "has a user, query or fragment (RFC 8414 allows none)", "write it as https://login.example.com"
+	case strings.HasSuffix(issuer, "/"):
+		return fmt.Sprintf("%q ends with a slash", truncateLine(issuer)), "remove the slash: clients compare issuers byte by byte"
 	case !issuerHost.MatchString(u.Hostname()):
-		k.addError("issuer", "has a host that is neither an ASCII name nor an IP address", "write an international host name in its xn-- form")
+		return "has a host that is neither an ASCII name nor an IP address", "write an international host name in its xn-- form"
 	case !isIssuerPort(u.Port()):
-		k.addError("issuer", "has a port outside 1 to 65535", "write it as https://login.example.com:8443")
+		return "has a port outside 1 to 65535", "write it as https://login.example.com:8443"
 	case !issuerPath.MatchString(base):
-		k.addError("issuer", "has a path that browsers or proxies would change", "use only letters, digits and - . _ ~ between single slashes, such as https://example.com/auth")
+		return "has a path that browsers or proxies would change",
+			"use only letters, digits and - . _ ~ between single slashes, such as https://example.com/auth"
 	case reservedPath.MatchString(base):
-		k.addError("issuer", "has a path that starts with /portal, /assets or /t, which Keyraft uses itself", "choose another path, such as https://example.com/auth")
+		return "has a path that starts with /portal, /assets or /t, which Keyraft uses itself",
+			"choose another path, such as https://example.com/auth"
 	case u.Scheme == "http" && !c.Dev && !isLoopback(strings.ToLower(u.Hostname())):
-		k.addError("issuer", "is not https (RFC 8414 asks for it)", "use https, or --dev to try things out")
+		return "is not https (RFC 8414 asks for it)", "use https, or --dev to try things out"
 	}
+	return "", ""
 }
 
 // isIssuerPort reports whether port is empty or a valid TCP port.

@@ -93,6 +93,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkCluster()
 	h.checkPeers()
 	h.checkClockReset()
+	h.checkCopyAndIssuer()
 	h.checkSnapshots()
 
 	h.checkCoverage()

@@ -94,6 +94,7 @@ var leftOut = map[string]string{
 
 	"It changes the world itself, whose nodes, tenants and gateways stay; see test/cluster and test/sim": `deleteTenant createGateway
 		patchGateway deleteGateway writeOffGatewayInstance gatewayDeregister leaveFeed admitMember removeMember promoteMember
+		resumeCopy setIssuer
 		transferLeader resetClock rotateClusterKey rotateGossipKeys setLogLevel confirmBackup resealKeys`}
 
 // TestEveryWriteIsAnActionOrHasAReason fails for a new route, until somebody has thought about what it ends.

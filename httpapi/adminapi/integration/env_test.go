@@ -137,9 +137,10 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 			}
 			return w.recordClusterCall("remove " + id)
 		},
-		Promote:    func(_ context.Context, id string) error { return w.recordClusterCall("promote " + id) },
-		Transfer:   func(_ context.Context, id string) error { return w.recordClusterCall("transfer " + id) },
-		ResetClock: func(context.Context) error { return w.recordClusterCall("reset clock") },
+		Promote:     func(_ context.Context, id string) error { return w.recordClusterCall("promote " + id) },
+		Transfer:    func(_ context.Context, id string) error { return w.recordClusterCall("transfer " + id) },
+		ParseIssuer: func(issuer string) (string, error) { return issuer, nil },
+		ResetClock:  func(context.Context) error { return w.recordClusterCall("reset clock") },
 		JoinToken: func(_ context.Context, ttl time.Duration, nonVoter bool) (string, time.Time, error) {
 			kind := "voter"
 			if nonVoter {

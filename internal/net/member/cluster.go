@@ -63,6 +63,7 @@ type Node struct {
 // RestoreOptions says how to restore a backup.
 type RestoreOptions struct {
 	Foreign bool // accept a backup of another cluster
+	Replace bool // this cluster takes the place of the backup's, and is no silent copy
 	Exact   bool // also set blocks, disabled states, secrets and lost roles back
 	DryRun  bool // only report what the restore would do
 }

@@ -10,6 +10,8 @@ import (
 	"errors"
 	"io"
 	"maps"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -111,6 +113,13 @@ func (n *Node) awaitReadyLine(t *testing.T, out io.Reader, hasJoined bool) {
 		t.Fatalf("no ready line: %v", err)
 	}
 	go func() { _, _ = io.Copy(io.Discard, out) }()
+	if file := n.Ready["admin_token_file"]; file != "" {
+		token, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatalf("the first admin token: %v", err)
+		}
+		n.Ready["admin_token"] = strings.TrimSpace(string(token))
+	}
 	if n.Ready["url"] != n.URL {
 		t.Fatalf("the ready line has the URL %q, want %q", n.Ready["url"], n.URL)
 	}

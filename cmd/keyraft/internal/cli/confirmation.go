@@ -31,18 +31,22 @@ func (prompt *confirmation) confirm(c console, consequence string) error {
 		return nil
 	}
 	c.warn(consequence)
-	if _, err := fmt.Fprint(c.Err, "Go on? [y/N] "); err != nil {
-		return fmt.Errorf("ask for confirmation: %w", err)
+	if agrees, err := c.askYesNo("Go on?"); agrees || err != nil {
+		return err
+	}
+	return errors.New("not confirmed; nothing was changed")
+}
+
+func (c console) askYesNo(question string) (bool, error) {
+	if _, err := fmt.Fprintf(c.Err, "%s [y/N] ", question); err != nil {
+		return false, fmt.Errorf("ask for confirmation: %w", err)
 	}
 	line, err := bufio.NewReader(io.LimitReader(c.In, 100)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the confirmation: %w", err)
+		return false, fmt.Errorf("read the confirmation: %w", err)
 	}
-	switch strings.ToLower(strings.TrimSpace(line)) {
-	case "y", "yes":
-		return nil
-	}
-	return errors.New("not confirmed; nothing was changed")
+	answer := strings.ToLower(strings.TrimSpace(line))
+	return answer == "y" || answer == "yes", nil
 }
 
 // insist is confirm for a command that a script may run only with --yes.

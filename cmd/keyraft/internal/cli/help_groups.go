@@ -27,8 +27,8 @@ var helpGroups = map[string][]helpGroup{
 	"keyraft operator": {
 		{"Watch the cluster", []string{"status", "members", "checksum", "expiring", "log-level", "test-mail"}},
 		{"Add and remove nodes", []string{"join-token", "promote", "transfer-leader", "remove"}},
-		{"Back up and repair", []string{"snapshot", "repair", "reset-clock"}},
-		{"Replace keys and admin tokens", []string{"key", "admin-token"}},
+		{"Back up and repair", []string{"snapshot", "resume", "repair", "reset-clock"}},
+		{"Replace keys, admin tokens and the issuer", []string{"key", "admin-token", "set-issuer"}},
 	},
 }
 

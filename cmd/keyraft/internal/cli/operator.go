@@ -27,6 +27,8 @@ func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
 		newPromoteCommand(dial),
 		newTransferLeaderCommand(dial),
 		newResetClockCommand(io, dial),
+		newResumeCommand(dial),
+		newSetIssuerCommand(dial),
 		newTestMailCommand(dial),
 		newParentCommand("snapshot", "Save, restore and inspect snapshots", "  keyraft operator snapshot save cluster.snap",
 			newSnapshotSaveCommand(dial), newSnapshotConfirmCommand(dial), newSnapshotListCommand(io),

@@ -28,7 +28,7 @@ FILE, which needs as much disk space as the folder.
 
 The snapshot includes the node's last log entries, even if they were never committed.
 Entries that only the lost nodes had are missing. If you have several folders, use the one
-with the highest last_term, then last_index. Restore the snapshot with --foreign into a new
+with the highest last_term, then last_index. Restore the snapshot with --foreign --replace into a new
 cluster that has the same sealing key. Never start the old nodes again.
 
 If every node stops with "entry N can't be applied", pass --before N. The snapshot then ends

@@ -56,11 +56,14 @@ restore.`,
 		}),
 	}
 	cmd.Flags().BoolVar(&params.Foreign, "foreign", false, "accept a snapshot of another cluster; this cluster must have its sealing key")
+	cmd.Flags().BoolVar(&params.Replace, "replace", false, "this cluster replaces the snapshot's; otherwise a copy stays silent")
 	cmd.Flags().BoolVar(&params.Exact, "exact", false, "keep only the revocations, as after a break-in or to undo a restore")
 	cmd.Flags().BoolVar(&params.DryRun, "dry-run", false, "list what the restore would do, and change nothing")
 	prompt.add(cmd)
 	return cmd
 }
+
+const replaceQuestion = "A copy of another cluster stays silent, as a rehearsal should.\nDoes this cluster replace the other one?"
 
 // restore sends the snapshot f. If somebody can confirm, it first shows her a dry run.
 func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, params restoreParams, prompt confirmation) error {
@@ -71,6 +74,13 @@ func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, par
 	var shown member.RestoreResult
 	asked := !params.DryRun && prompt.isNeeded(a.io)
 	if asked {
+		if params.Foreign && !params.Replace {
+			var err error
+			if params.Replace, err = a.io.askYesNo(replaceQuestion); err != nil {
+				return err
+			}
+		}
+
 		rehearsal := params
 		rehearsal.DryRun = true
 		var err error

@@ -79,18 +79,19 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
   const t = useText()
   const [file, setFile] = useState<File | null>(null)
   const [foreign, setForeign] = useState(false)
+  const [replace, setReplace] = useState(false)
   const download = useAct(() => saveLarge('/admin/v1/cluster/snapshot', `keyraft-${stamp()}.snapshot`), [])
   const upload = async (body: File, dryRun: boolean) => {
-    const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&dry_run=${dryRun}`, {
+    const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&replace=${foreign && replace}&dry_run=${dryRun}`, {
       method: 'POST',
       headers: { 'Content-Type': 'application/octet-stream' },
       body,
     })
     return (await answer.json()) as Restored
   }
-  const [preview, setPreview] = useState<{ file: File; foreign: boolean; result: Restored }>()
-  const compare = useAct(async (file: File) => setPreview({ file, foreign, result: await upload(file, true) }), [])
-  const planned = preview?.file === file && preview.foreign === foreign ? preview.result : undefined
+  const [preview, setPreview] = useState<{ file: File; foreign: boolean; replace: boolean; result: Restored }>()
+  const compare = useAct(async (file: File) => setPreview({ file, foreign, replace, result: await upload(file, true) }), [])
+  const planned = preview?.file === file && preview.foreign === foreign && preview.replace === replace ? preview.result : undefined
   const restore = useWork('restore', async (body: File, tell: (result: Restored) => void) => tell(await upload(body, false)), [
     'everything',
   ])
@@ -140,6 +141,7 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
               done={() => {
                 setFile(null)
                 setForeign(false)
+                setReplace(false)
               }}
             />
           )}
@@ -150,6 +152,14 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
             description={t('cluster.restore_foreign_help')}
             checked={foreign}
             onChange={(e) => setForeign(e.currentTarget.checked)}
+          />
+        )}
+        {file && foreign && (
+          <Checkbox
+            label={t('cluster.restore_replace')}
+            description={t('cluster.restore_replace_help')}
+            checked={replace}
+            onChange={(e) => setReplace(e.currentTarget.checked)}
           />
         )}
         <Stack gap="xs" role="status">

@@ -25,6 +25,8 @@ export const operations = {
   'cluster.outcome_deleted': 'bleibt gelöscht',
   'cluster.restore_foreign': 'Die Sicherung stammt aus einem anderen Cluster',
   'cluster.restore_foreign_help': 'Tragen Sie zuerst den Versiegelungsschlüssel jenes Clusters in die Schlüsseldatei jedes Knotens ein.',
+  'cluster.restore_replace': 'Dieser Cluster ersetzt jenen',
+  'cluster.restore_replace_help': 'Sonst ist er eine Kopie, die keine Webhooks sendet, keine Signale liest und Key Manager in Ruhe lässt.',
   'audit.hide_logins': 'Anmeldungen ausblenden',
   'audit.through': 'über {client}',
   'audit.signed_in': 'angemeldet',

@@ -25,6 +25,8 @@ export const operations = {
   'cluster.outcome_deleted': 'stays deleted',
   'cluster.restore_foreign': 'The backup is from another cluster',
   'cluster.restore_foreign_help': 'First add that cluster’s sealing key to the key file of every node.',
+  'cluster.restore_replace': 'This cluster replaces that one',
+  'cluster.restore_replace_help': 'Otherwise it is a copy, which sends no webhooks, reads no signals and leaves key managers alone.',
   'audit.hide_logins': 'Hide sign-ins',
   'audit.through': 'through {client}',
   'audit.signed_in': 'signed in',
