@@ -56,6 +56,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	next.DisabledByAdmin = isDisabledByAdmin(old, c)
 	next.AssignedScopes = s.listAssignedScopes(next)
 	next.ConfirmedFor = listConfirmedFor(old, next, c)
+	noteNewScopes(old, next, c)
 	newVersion := noteSuccession(old, next)
 
 	if old == nil && !s.isUndeletion {

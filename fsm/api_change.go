@@ -147,6 +147,7 @@ func (b *apiBatch) followNext() {
 		b.applySubscriptionRole(b.api, found)
 	}
 	if hasOtherScopes(old, b.api) {
+		b.followScopes(old, b.api, b.Subscription(found.GetTenant(), found.GetApi(), found.GetHolder()))
 		b.publishForeignKeys(found.GetTenant(), found.GetHolder())
 	}
 }

@@ -40,11 +40,12 @@ func (s step) publishAssignedScope(tenant, scope string) (seq uint64) {
 	return seq
 }
 
-// withdrawChosenScopes turns the assigned_only scopes that developers have chosen without an approver into requests.
+// withdrawChosenScopes turns the assigned_only scopes that developers have chosen without an approver into requests. A grant
+// that names no scopes loses them.
 func (s step) withdrawChosenScopes(api *state.API) {
 	for _, holder := range s.HoldersOf(api.GetTenant(), api.GetName()) {
 		old := s.Subscription(api.GetTenant(), api.GetName(), holder)
-		if next := cloneOf(old); subscriptions.WithdrawChosenScopes(api, next) {
+		if next := cloneOf(old); subscriptions.WithdrawChosenScopes(api, next) || s.listGrant(api, next) {
 			s.storeSubscription(old, next)
 		}
 	}

@@ -32,6 +32,7 @@ func (s step) copySubscription(earlier *state.Subscription, api string) {
 
 	copied := cloneOf(earlier)
 	copied.Api = api
+	s.carryGrant(s.API(earlier.GetTenant(), earlier.GetApi()), s.API(earlier.GetTenant(), api), copied)
 	switch {
 	case !validIDs(copied.Name()): // the two names together are too long for any subscription
 	case copied.IsBlock() && present.GetGranted() != nil:

@@ -58,6 +58,7 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	next.CreatedAt = s.now
 	next.SharedBy = "" // only the application controls sharing
 	next.SharedWith = old.GetSharedWith()
+	next.StaysNarrow = old.GetStaysNarrow() && !state.NarrowsKey(next.GetScopes())
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 		carryLease(old, next)
@@ -66,6 +67,7 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
+	s.noteRegistration(old, next)
 
 	r := command.Result{Generation: s.index}
 	if endsTokens(old, next) {

@@ -22,6 +22,7 @@ import (
 func newCopyOf(c *state.Client, tenant string, accepted bool, now int64) *state.Client {
 	next := &state.Client{
 		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: now, UpdatedAt: c.GetUpdatedAt(), Approval: &state.Approval{},
+		StaysNarrow: c.GetStaysNarrow(),
 	}
 	next.CopyFields(c, state.FieldOfOwner, state.FieldAccess)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {

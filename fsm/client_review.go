@@ -127,6 +127,7 @@ func (r *roleReview) findDenied(v *state.View, c *state.Client, scopes []string)
 	}
 	holder := policy.ForClient(v, tenant, c)
 	holder.SetOwner(app, owner)
+	holder.OnlyGiven = true
 	return slices.DeleteFunc(slices.Clone(scopes), func(scope string) bool { return holder.CheckScope(scope) == nil })
 }
 

@@ -436,6 +436,9 @@ func (d commandGen) registry(tenant, id string) command.Command {
 	case 3:
 		return &command.PutGroup{Group: &state.Group{Tenant: tenant, Name: id, Roles: names("roles")}, Expect: d.generation()}
 	case 4:
+		if d.flag("release scope") {
+			return &command.ReleaseScope{Tenant: tenant, Name: id}
+		}
 		if d.flag("release") {
 			return &command.ReleaseHolders{Tenant: tenant, Name: id, IsGroup: d.flag("group")}
 		}

@@ -168,6 +168,7 @@ func goldenCases() []goldenCase {
 		},
 		{name: "delete_group", after: "bootstrap put_role put_group", make: &command.DeleteGroup{Tenant: "default", Name: "staff", Expect: 3}},
 		{name: "release_holders", after: "bootstrap put_role delete_role", make: &command.ReleaseHolders{Tenant: "default", Name: "clerk"}},
+		{name: "release_scope", after: "bootstrap put_client", make: &command.ReleaseScope{Tenant: "default", Name: "read"}},
 		{name: "put_scope", after: "bootstrap put_role",
 			make: &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "orders:read", DisplayName: "Read orders",
 				Description: "All of them", Roles: []string{"clerk"}, Claims: []string{"department"}}}},

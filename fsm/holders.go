@@ -7,8 +7,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// A deleted role or group leaves its holders, or they would have the next one of that name. The deletion deals with one batch of
-// them, and ReleaseHolders with each further one (ADR 48). Until then they have a name that gives nothing.
+// A deleted role, group or scope leaves its holders, or they would have the next one of that name. ReleaseHolders and ReleaseScope
+// take a batch of them at a time (ADR 48), and the deletion of a role or group the first. Until then they have a name that gives nothing.
 
 // holdersPerBatch is how many users, and separately clients, one command changes.
 const holdersPerBatch = maxRoleHolders
@@ -61,6 +61,32 @@ func (s step) releaseGroup(tenant, group string) {
 	s.changeClients(tenant, state.ClientsByGroup, group, func(c *state.Client) { dropName(group, &c.Groups) })
 }
 
+// releaseScope takes a deleted scope from a batch of clients and API keys.
+func (s step) releaseScope(c *command.ReleaseScope) command.Result {
+	tenant, name := c.GetTenant(), c.GetName()
+	switch {
+	case !validIDs(tenant, name):
+		return reject(command.Invalid)
+	case s.Scope(tenant, name) != nil:
+		return reject(command.Conflict)
+	}
+
+	if d := s.Deletion(tenant, state.RefScope, name); d != nil && !d.GetIsReleased() {
+		d.IsReleased = true
+		s.PutDeletion(tenant, state.RefScope, name, d)
+	}
+	for _, by := range [...]state.Lookup{state.ClientsByScope, state.OtherClientsByScope} {
+		s.changeClients(tenant, by, name, func(c *state.Client) { dropScope(c, name) })
+	}
+	for _, id := range s.LookUpFirst(holdersPerBatch, tenant, state.APIKeysByScope, name) {
+		old := s.APIKey(tenant, id)
+		next := cloneOf(old)
+		dropName(name, &next.Scopes, &next.Withheld)
+		s.PutAPIKey(old, next)
+	}
+	return command.Result{Seq: s.Head()}
+}
+
 func (s step) changeUsers(tenant string, by state.Lookup, name string, change func(*state.User)) {
 	for _, id := range s.LookUpFirst(holdersPerBatch, tenant, by, name) {
 		old := s.User(tenant, id)
@@ -80,6 +106,12 @@ func (s step) changeClients(tenant string, by state.Lookup, name string, change 
 		next.UpdatedAt = s.now
 		s.PutClient(next)
 	}
+}
+
+// dropScope takes a deleted scope from a client, which must gain no others if that was its last.
+func dropScope(c *state.Client, name string) {
+	dropName(name, &c.Scopes, &c.DefaultScopes)
+	c.StaysNarrow = !state.NarrowsKey(c.GetScopes())
 }
 
 func dropName(name string, lists ...*[]string) {

@@ -24,11 +24,23 @@ func raiseToLevel2(s step, from uint64) {
 
 func writeOutAPI(s step, old *state.API) {
 	next := cloneOf(old)
-	if old.GetDeleting() || !s.WriteOutAPI(next) {
+	if old.GetDeleting() {
 		return
 	}
+	next.ListsGrants = true
+	concernsGateways := s.WriteOutAPI(next)
 	s.PutAPI(old, next)
-	s.emitChanged(next.GetTenant(), eventAPI, next.GetName())
+	if concernsGateways {
+		s.emitChanged(next.GetTenant(), eventAPI, next.GetName())
+	}
+}
+
+func writeOutGrant(s step, old *state.Subscription) {
+	next := cloneOf(old)
+	if s.listGrant(s.API(old.GetTenant(), old.GetApi()), next) {
+		s.PutSubscription(old, next)
+		s.emitChanged(next.GetTenant(), state.KindSubscription, next.Name())
+	}
 }
 
 func writeOutProvider(s step, p *state.IdentityProvider) {
@@ -49,7 +61,12 @@ func writeOutBinEntry(s step, e *state.BinEntry) {
 		p.WriteOutRolesByName()
 		p.EndsAtIssuers = true
 	}
-	if s.WriteOutAPI(e.GetApi()) || p != nil {
+	api := e.GetApi()
+	if api != nil {
+		api.ListsGrants = true // its grants are listed when they return
+		s.WriteOutAPI(api)
+	}
+	if api != nil || p != nil {
 		s.RewriteInBin(e)
 	}
 }

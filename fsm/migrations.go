@@ -22,7 +22,9 @@ type migration struct {
 var migrations = [command.Level + 1]migration{
 	2: {atOnce: raiseToLevel2},
 	// The bin comes last, since a record may be deleted before its turn.
-	3: {rewrites: []rewrite{eachRow(writeOutAPI), eachRow(writeOutProvider), eachRow(writeOutIssuer), eachRow(writeOutBinEntry)}},
+	3: {rewrites: []rewrite{
+		eachRow(writeOutAPI), eachRow(writeOutGrant), eachRow(writeOutProvider), eachRow(writeOutIssuer), eachRow(writeOutBinEntry),
+	}},
 }
 
 // rewrite is what a migration does with each row of one table.

@@ -123,6 +123,7 @@ func TestLevel3WritesOutTheFormerDefaults(t *testing.T) {
 	after := n.readAPI("wiki")
 	after.OpenTo = nil
 	after.Partners = false
+	after.ListsGrants = false
 	assert.True(t, proto.Equal(before, after), "nothing else has changed: %v", after)
 }
 

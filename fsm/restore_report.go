@@ -141,7 +141,7 @@ func restrictsAccess(record proto.Message) bool {
 	case *state.Scope: // its name may be free for all
 		return m.IsRestricted()
 	case *state.Subscription:
-		narrow := m.Terms().GetSandboxOnly() || m.Terms().GetLimited()
+		narrow := m.Terms().GetSandboxOnly() || m.Terms().NamesScopes()
 		return m.IsBlock() || m.GetByApprover() && narrow
 	case *state.ApplicationKey: // its client goes on without the application's limits
 		return m.GetMapped()

@@ -188,6 +188,8 @@ func (s step) run(c command.Command) command.Result {
 		return s.putRole(c)
 	case *command.ReleaseHolders:
 		return s.releaseHolders(c)
+	case *command.ReleaseScope:
+		return s.releaseScope(c)
 	case *command.DeleteRole:
 		return s.deleteRole(c)
 	case *command.PutGroup:

@@ -35,6 +35,7 @@ func (s step) hasHolder(tenant, holder string) bool {
 // storeSubscription writes next, and ends the tokens that it no longer covers. old may be nil. It returns the number of the
 // event that tells gateways.
 func (s step) storeSubscription(old, next *state.Subscription) uint64 {
+	s.listGrant(s.API(next.GetTenant(), next.GetApi()), next)
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now

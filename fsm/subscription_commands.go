@@ -123,8 +123,10 @@ func validSubscription(s *state.Subscription) bool {
 	if len(s.GetMessage()) > state.MaxSubscriptionText || len(s.GetReason()) > state.MaxSubscriptionText {
 		return false
 	}
-	if !validScopes(s.GetGranted().GetScopes()) || !validScopes(s.GetAsked().GetScopes()) {
-		return false
+	for _, terms := range [...]*state.Terms{s.GetGranted(), s.GetAsked()} {
+		if !validIDs(terms.GetScopes()...) || !terms.GetUnnamed() && !validScopes(terms.GetScopes()) { // an API may have more
+			return false
+		}
 	}
 	return validIDs(s.GetTenant(), s.GetApi(), s.GetHolder(), s.Name()) && fitsKey(s.GetPlan(), s.GetRole())
 }

@@ -79,6 +79,16 @@ func (u undeletion) hasLost(kind, name string) bool {
 	return u.Counters().Level >= 2 && freedAt != 0 && !hadPresentOne
 }
 
+// hasLostScope reports whether a scope that the record had has left its holders meanwhile.
+func (u undeletion) hasLostScope(name string) bool {
+	tenant := u.entry.GetTenant()
+	if !fitsKey(name) || !u.Deletion(tenant, state.RefScope, name).GetIsReleased() {
+		return false
+	}
+	present := u.Scope(tenant, name)
+	return present == nil || present.GetCreatedAt() > u.entry.GetDeletedAt()
+}
+
 // presentOwner does to the record's owner what the deletion of a client has done to the records outside the bin.
 func (u undeletion) presentOwner() string {
 	if u.IsClientLostSince(u.entry, u.entry.GetOwner()) {
@@ -136,6 +146,7 @@ func (u undeletion) returnAPIKey(k *state.APIKey) {
 	expired := k.GetExpiresAt() != 0 && u.hasExpired(k.GetExpiresAt())
 	revoked := u.deletedAt(k.GetTenant(), revokedAPIKey, k.GetId()) != 0 || tenant.GetSessionsHead() > u.entry.GetHead()
 	if !expired && !revoked && !u.hasNoRoomFor(k) {
+		k.Scopes = slices.DeleteFunc(k.Scopes, u.hasLostScope)
 		u.renewAPIKey(nil, k)
 	}
 }
@@ -164,9 +175,16 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 	next.Roles = u.withoutDeleted(state.RefRole, c.GetRoles())
 	next.Groups = u.withoutDeleted(state.RefGroup, c.GetGroups())
 	next.AlgChanges = nil
+	for _, name := range c.GetScopes() {
+		if u.hasLostScope(name) {
+			dropScope(next, name)
+		}
+	}
+	staysNarrow := next.GetStaysNarrow()
 	if verdict := u.create(&command.PutClient{Client: next}); verdict != command.Accepted {
 		return verdict
 	}
+	next.StaysNarrow = staysNarrow
 	next.CreatedAt = c.GetCreatedAt()
 	u.PutClient(next)
 	u.returnToIssuers(c)
@@ -335,6 +353,7 @@ func (s step) storeReturned(api *state.API, block, next *state.Subscription) {
 		subscriptions.TurnIntoRequest(api, next)
 	}
 
+	s.dropDeletedScopes(api, next)
 	s.storeSubscription(block, next)
 	s.reviewRoles([]*state.Subscription{next})
 }

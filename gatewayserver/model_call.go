@@ -133,8 +133,12 @@ func (m *modelRequest) isCharged() bool {
 // hasPlanForModels reports whether the caller's plan limits tokens or models.
 func hasPlanForModels(call core.Call) bool { return call.HasBudget() || len(call.Models()) > 0 }
 
-// checkBehindProxy is the last check of a request that another proxy asks about. The gateway then sees neither its body nor its answer.
+// checkBehindProxy is the last check of a request that another proxy asks about. The gateway then chooses no backend, and sees neither
+// the body nor the answer.
 func (in *inputs) checkBehindProxy() *core.Refusal {
+	if refused := in.call.CheckSandbox(); refused != nil {
+		return refused
+	}
 	if !hasPlanForModels(in.call) {
 		return nil
 	}

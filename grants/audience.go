@@ -103,9 +103,10 @@ func narrowAudience(in *Input, allowed []string) ([]string, error) {
 }
 
 // decideAndMarkAudience runs decideAudience and markRoles. Each audience takes room in the token's origin, so a token that has too
-// little does without those that nobody has asked for.
+// little does without those that nobody has asked for, and a plain one without those of its newest subscriptions.
 func (p *Pipeline) decideAndMarkAudience(x *tokenRequest) error {
 	x.caller = nil // a retry has another view
+	x.oldest = nil
 	x.hasUnasked = false
 	scope := x.out.Scope
 	for x.isSparing = false; ; x.isSparing = true {
@@ -114,7 +115,7 @@ func (p *Pipeline) decideAndMarkAudience(x *tokenRequest) error {
 		}
 		err := p.markRoles(x)
 		lacksRoom := errors.Is(err, errTooManyAPIs) || errors.Is(err, errLongChain)
-		if !lacksRoom || !x.hasUnasked || x.isSparing {
+		if !lacksRoom || !x.hasUnasked || x.isSparing && x.oldest == nil {
 			return err
 		}
 		x.out.Scope = scope

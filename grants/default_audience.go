@@ -14,8 +14,8 @@ import (
 var errTooManyAudiences = oauth.InvalidScope.Withf("the token would have more than %d audiences; name a resource, or ask for fewer scopes", maxTargets)
 
 // applyDefaultAudience gives the token the audiences of its APIs, and the default of the client, its application or the tenant.
-// If these are too many, the token gets only what its request has asked for: the audiences of the scopes that it names, or else the
-// default.
+// If these are too many, it gets the audiences of the scopes that its request names, or else the default and those of its oldest
+// subscriptions.
 func (x *tokenRequest) applyDefaultAudience(p *audiencePolicy) error {
 	brought, err := x.findBroughtAudiences(p)
 	if err != nil {
@@ -29,10 +29,32 @@ func (x *tokenRequest) applyDefaultAudience(p *audiencePolicy) error {
 			return err
 		}
 	}
-	if x.isPlain() {
-		brought = policy.Brought{}
+	if x.isPlain() && !brought.IsEmpty() {
+		return x.joinOldestAudiences(p)
 	}
 	return x.joinAudiences(p, brought, false)
+}
+
+// joinOldestAudiences is joinAudiences for a plain request whose token has no room for all of its APIs. Each call keeps fewer.
+func (x *tokenRequest) joinOldestAudiences(p *audiencePolicy) error {
+	if x.oldest == nil {
+		oldest, err := x.caller.KeepOldest(x.describeAudienceRequest(p), maxTargets)
+		if err != nil {
+			return err
+		}
+		x.oldest = &oldest
+	}
+
+	x.hasUnasked = true
+	for len(x.oldest.Audiences) > 0 {
+		kept := *x.oldest
+		x.oldest.Audiences = kept.Audiences[:len(kept.Audiences)-1]
+		if err := x.joinAudiences(p, kept, true); !errors.Is(err, errTooManyAudiences) {
+			return err
+		}
+	}
+	x.oldest = nil
+	return x.joinAudiences(p, policy.Brought{}, false)
 }
 
 // listTargetsBeside returns a default audience with those that a login for the asked scope brings, or nil if its token does without
@@ -84,11 +106,14 @@ func (x *tokenRequest) findBroughtAudiences(p *audiencePolicy) (policy.Brought, 
 	if err != nil {
 		return policy.Brought{}, err
 	}
+	return caller.FindAudiences(x.describeAudienceRequest(p)), nil
+}
 
+func (x *tokenRequest) describeAudienceRequest(p *audiencePolicy) policy.AudienceRequest {
 	allows := func(target string) bool {
 		return x.mayCarry(p, target) && !p.posesAsIDToken(target) && x.checkConsented(p, target) == nil
 	}
-	return caller.FindAudiences(policy.AudienceRequest{Scope: x.out.Scope, IsPlain: x.isPlain(), Allows: allows}), nil
+	return policy.AudienceRequest{Scope: x.out.Scope, IsPlain: x.isPlain(), Allows: allows}
 }
 
 // mayBeForAPI is false if neither a scope nor a subscription can bring the token an audience. It reads only memory.

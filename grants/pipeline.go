@@ -42,6 +42,7 @@ type tokenRequest struct {
 	defaultAudience [1]string            // backs out.Audience without an allocation
 	hasUnasked      bool                 // out.Audience may have more than the request has asked for
 	isSparing       bool                 // the token has no room for these
+	oldest          *policy.Brought      // the audiences with which a full token is tried next
 	caller          *policy.Caller       // see findCaller
 	auth            clients.Authenticated
 	withoutClient   bool                  // auth.Client was derived from the grant's assertion

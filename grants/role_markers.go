@@ -49,6 +49,11 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 		entries = x.markUser(in.assertedUser, state.Workloads, named)
 	default:
 		entries = p.markOwnToken(x, d.Scope)
+		if in.Scope != "" && in.Client.BelongsToApplication() {
+			if entries, err = x.markOpenScopes(entries); err != nil {
+				return err
+			}
+		}
 	}
 	for _, l := range named.OfClients {
 		if entry := markerEntry(state.NeedOfAll(l.List).MarkerOf(l.Client)); !slices.Contains(entries, entry) {
@@ -174,6 +179,39 @@ func (x *tokenRequest) narrowScopeAt(caller *policy.Caller, audience string) err
 	}
 	x.out.Scope = kept
 	return nil
+}
+
+// markOpenScopes adds the entries of the scopes that a key has for itself only because it has asked for them at an open API. No record
+// says that it has them, so its token ends like a user's if one is restricted, and like its owner's if she loses a role.
+func (x *tokenRequest) markOpenScopes(entries []string) ([]string, error) {
+	v, tenant := x.in.View, x.in.Tenant.GetId()
+	holder := policy.ForClient(v, x.in.Tenant, x.in.Client)
+	var marks []string
+	var needs []state.Need
+	for name := range strings.FieldsSeq(x.out.Scope) {
+		if !holder.MayAskAtOpenAPI(name) {
+			continue
+		}
+		marks = append(marks, markerEntry(state.ScopeMarker(name)))
+		if len(v.RolesForScope(tenant, name)) > 0 {
+			needs = append(needs, state.NeedOfScope(name))
+		}
+	}
+	if marks == nil {
+		return entries, nil
+	}
+
+	if len(marks) > maxListedMarkers {
+		marks = append(x.markAPIsOf(strings.Fields(x.out.Scope)), markerEntry(state.ManyScopesMarker))
+	}
+	if needs != nil {
+		app, err := v.Application(tenant, x.in.Client.GetApplication())
+		if err != nil {
+			return nil, err
+		}
+		marks = appendNeeds(marks, app.GetOwner(), needs)
+	}
+	return slices.Concat(entries, marks), nil
 }
 
 // markClient returns the entries of a token without a user. It names every scope, since the holder may lose each. The

@@ -210,6 +210,8 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 		return oauth.InvalidScope.Withf("%s is not a standard scope; an administrator can create the scope %[1]s with the claim %[1]s, and add it to the client's scope", name)
 	case denial == policy.ErrUnknown && listed:
 		return oauth.InvalidScope.Withf("the tenant has no scope %.100s; an administrator can create it", name)
+	case denial == policy.ErrNotRegistered && r.client.GetStaysNarrow():
+		return oauth.InvalidScope.Withf("the scopes that this client named have been deleted, so it has no others; add %.100s to its scopes", name)
 	case denial == policy.ErrNotSubscribed, r.client.TakesSubscribedScopes() && !oauth.IsBuiltInScope(name):
 		return oauth.InvalidScope.Withf("no subscription of the application gives this key the scope %.100s; ask for less, or ask the API's developer for it", name)
 	case listed:

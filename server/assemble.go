@@ -193,6 +193,10 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 		return s.Events.ProposeSession(ctx, s.node.LocalView(), login, s.Outage.Propose)
 	}
 
+	if err := s.releaseScopesBefore(ctx, c); err != nil {
+		return command.Result{}, err
+	}
+
 	audited, err := audit.WrapCommand(ctx, view, c)
 	if err := cmp.Or(err, reads.Err()); err != nil {
 		return command.Result{}, err
@@ -218,6 +222,7 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 		}
 		result = s.awaitAPIChange(ctx, c, result)
 		result = s.awaitGroupChange(ctx, c, result)
+		result = s.releaseDeletedScope(ctx, c, result)
 	}
 	s.Mail.SendAlert(ctx, alert, result)
 	s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)

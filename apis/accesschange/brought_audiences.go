@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -37,12 +36,9 @@ func (s *side) findReach(ref state.ClientRef) (r reach, err error) {
 	if !s.findTokenKinds(caller{client: ref}).forItself {
 		holder = policy.ForUser(s.v, s.tenant, client, nil)
 	}
-	scopes := slices.Compact(slices.Sorted(slices.Values(holder.AppendScopes(nil))))
-	scopes = slices.DeleteFunc(scopes, func(name string) bool { return holder.CheckScope(name) != nil })
-
-	all := who.FindAudiences(policy.AudienceRequest{Scope: strings.Join(scopes, " "), IsPlain: true})
-	if len(all.Audiences) < policy.MaxAudiences { // the default takes one place
-		r.plain = all.Audiences
+	var scopes []string
+	if scopes, r.plain, err = who.FindPlainToken(&holder); err != nil {
+		return r, err
 	}
 
 	for _, name := range scopes {

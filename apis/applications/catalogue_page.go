@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/tokens/gatewayform"
@@ -47,7 +48,7 @@ var plainOrigin = lazyregexp.New(`^https?://[a-z0-9.-]+(:[0-9]+)?$`)
 // CanTry reports whether the portal's page can call an API at its address with a test token. Only the gateways' reverse proxy is known
 // to allow that, so the API must name a backend.
 func CanTry(api *state.API) bool {
-	proxied := api.GetBackend() != "" || api.GetSandboxBackend() != ""
+	proxied := api.GetBackend() != "" || api.GetSandboxBackend() != "" && api.GetSandboxBackend() != match.SandboxByProxy
 	takesCalls := !api.IsOffline() && !api.IsMCP() && !api.GetTokensOff()
 	return proxied && takesCalls && plainOrigin.MatchString(oauth.Origin(api.GetAddress()))
 }

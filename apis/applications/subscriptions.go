@@ -50,7 +50,7 @@ type SubscriptionInfo struct {
 	// These are what is granted or, in the state requested, what is asked. KeyType is empty if there is neither.
 	KeyType   string   `json:"key_type,omitempty"`
 	Scopes    []string `json:"scopes"`
-	AllScopes bool     `json:"all_scopes"`           // they follow the API
+	AllScopes bool     `json:"all_scopes"`           // nobody has named them, and they are all that the API has
 	GrantedBy string   `json:"granted_by,omitempty"` // approver or rule
 
 	// These say who has last given more, and when. A grant from before feature level 2 has no name.
@@ -68,6 +68,8 @@ type SubscriptionInfo struct {
 
 	Plan          string      `json:"plan,omitempty"`           // the approver's pick
 	EffectivePlan *plans.Plan `json:"effective_plan,omitempty"` // that one, or else the API's default
+
+	Warnings []string `json:"warnings,omitempty"` // not in lists
 
 	Generation uint64 `json:"generation"` // the number in the ETag
 	CreatedAt  int64  `json:"created_at"`
@@ -128,7 +130,7 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 	if s.GetGranted() != nil || s.IsWaiting() {
 		info.KeyType = subscription.KeyType(s.Terms().GetSandboxOnly())
 		info.Scopes = policy.ListScopesOf(v, s)
-		info.AllScopes = !s.Terms().GetLimited()
+		info.AllScopes = hasAllScopes(v, api, s)
 	}
 
 	info.GrantedBy, info.ApprovedBy, info.GrantedAt = DescribeGrant(s)
@@ -139,12 +141,24 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 		info.RequestedScopes = s.GetAsked().ScopesBeyond(api, s.GetGranted())
 		info.MissingScopes = findMissingScopes(v, s, info.Scopes)
 	}
-	if info.AllScopes {
+	if !s.Terms().NamesScopes() {
 		info.Scopes = slices.DeleteFunc(info.Scopes, func(name string) bool {
 			return slices.ContainsFunc(info.MissingScopes, func(m MissingScope) bool { return m.Scope == name })
 		})
 	}
 	return info
+}
+
+// hasAllScopes reports whether granting all of the API's scopes anew would give the holder of s no more.
+func hasAllScopes(v *state.View, api *state.API, s *state.Subscription) bool {
+	terms := s.Terms()
+	if terms.GetByRegistration() {
+		_, id := subscription.ClientIn(s.GetHolder())
+		if !slices.ContainsFunc(v.Client(s.GetTenant(), id).GetScopes(), v.ScopesOfAPI(s.GetTenant(), s.GetApi()).HasScope) {
+			return false
+		}
+	}
+	return !terms.GetLimited() || terms.GetUnnamed() && len(terms.ScopesAt(api)) == len(new(state.Terms).ScopesAt(api))
 }
 
 // DescribeGrant says what has granted a subscription's terms, names its approver, and gives the time in Unix seconds.

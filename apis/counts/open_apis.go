@@ -11,15 +11,17 @@ import (
 
 // OpenAPIUsage is the JSON form of what an application has used of an API that needs no subscription.
 type OpenAPIUsage struct {
-	API string `json:"api"`
+	API        string `json:"api"`
+	Deprecated bool   `json:"api_deprecated,omitempty"`
+	SunsetAt   int64  `json:"api_sunset_at,omitempty"`
 	SubscriptionUsage
 }
 
-// ReadAtOpenAPIs returns the usage of q.Holder at the open APIs with plans that it has called without a subscription, by name. q.API may
-// select one.
+// ReadAtOpenAPIs returns the usage of q.Holder at the open APIs that it has called without a subscription, by name, if they have plans
+// or are deprecated. q.API may select one.
 func (s *Service) ReadAtOpenAPIs(ctx context.Context, v *state.View, q *Query) ([]OpenAPIUsage, error) {
 	names, err := listAPIsWithPlans(v, q.Tenant)
-	if err != nil || len(names) == 0 {
+	if names = state.SortedIDs(append(names, v.OpenAPINames(q.Tenant)...)); err != nil || len(names) == 0 {
 		return []OpenAPIUsage{}, err
 	}
 	called, err := askLeader(ctx, s, question{Called: q}, func() (*[]string, error) { return s.listCalledHere(ctx, q) })
@@ -36,9 +38,17 @@ func (s *Service) ReadAtOpenAPIs(ctx context.Context, v *state.View, q *Query) (
 			continue
 		}
 
+		api, err := v.API(q.Tenant, name)
+		if err != nil {
+			return nil, err
+		}
+		if !api.IsOpen() || len(api.GetPlans()) == 0 && !api.IsDeprecated() {
+			continue
+		}
+
 		one := *q
 		one.API = name
-		isListed, err := callsWithoutSubscription(v, &one, slices.Contains(*called, name))
+		isListed, err := callsWithoutSubscription(v, api, &one, slices.Contains(*called, name))
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +60,7 @@ func (s *Service) ReadAtOpenAPIs(ctx context.Context, v *state.View, q *Query) (
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, OpenAPIUsage{name, usage.SubscriptionUsage})
+		all = append(all, OpenAPIUsage{name, api.IsDeprecated(), api.GetSunsetAt(), usage.SubscriptionUsage})
 	}
 	return all, nil
 }
@@ -72,11 +82,7 @@ func listAPIsWithPlans(v *state.View, tenant string) (names []string, err error)
 }
 
 // callsWithoutSubscription reports whether q.Holder has usage at an open API, and no subscription that would show it.
-func callsWithoutSubscription(v *state.View, q *Query, hasUnlogged bool) (bool, error) {
-	api, err := v.API(q.Tenant, q.API)
-	if !api.IsOpen() {
-		return false, err
-	}
+func callsWithoutSubscription(v *state.View, api *state.API, q *Query, hasUnlogged bool) (bool, error) {
 	found, err := v.Subscription(q.Tenant, q.API, q.Holder)
 	if err != nil || found.IsActive() || found.IsBlock() {
 		return false, err

@@ -54,6 +54,9 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/GrantNewScopes'
+        - $ref: 'common.yaml#/components/parameters/WithholdNewScopes'
+        - $ref: 'common.yaml#/components/parameters/AskNewScopes'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
       requestBody:
@@ -106,6 +109,9 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/DiscardDraft'
+        - $ref: 'common.yaml#/components/parameters/GrantNewScopes'
+        - $ref: 'common.yaml#/components/parameters/WithholdNewScopes'
+        - $ref: 'common.yaml#/components/parameters/AskNewScopes'
       requestBody:
         required: true
         content:
@@ -133,6 +139,9 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/GrantNewScopes'
+        - $ref: 'common.yaml#/components/parameters/WithholdNewScopes'
+        - $ref: 'common.yaml#/components/parameters/AskNewScopes'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
       requestBody:
@@ -258,6 +267,9 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/DiscardDraft'
+        - $ref: 'common.yaml#/components/parameters/GrantNewScopes'
+        - $ref: 'common.yaml#/components/parameters/WithholdNewScopes'
+        - $ref: 'common.yaml#/components/parameters/AskNewScopes'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
       requestBody:
@@ -287,6 +299,9 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IfMatch'
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
         - $ref: 'common.yaml#/components/parameters/DiscardDraft'
+        - $ref: 'common.yaml#/components/parameters/GrantNewScopes'
+        - $ref: 'common.yaml#/components/parameters/WithholdNewScopes'
+        - $ref: 'common.yaml#/components/parameters/AskNewScopes'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
       requestBody:
@@ -553,7 +568,7 @@ components:
         context: {type: string, description: Replaces the context that the document gives}
         address: {type: string, description: Replaces the document's address}
         backend: {type: string, description: "As for an API. It replaces the document's, or the earlier version's"}
-        sandbox_backend: {type: string, description: 'Like `backend`, for sandbox keys'}
+        sandbox_backend: {type: string, description: 'Like `backend`, for sandbox keys, or `proxy`'}
         audience: {type: array, maxItems: 100, items: {type: string}}
         key_managers: {type: array, maxItems: 100, items: {type: string}}
         schemes:
@@ -641,7 +656,7 @@ components:
           succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
           address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
           backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
-          sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them'}
+          sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Or `proxy`, if another proxy or the backend behind it tells them from production by their key type. Without it, gateways refuse them'}
           key_managers:
             description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list'
             oneOf:

@@ -44,6 +44,9 @@ components:
     IgnoreBin: {name: ignore_bin, in: query, description: 'Add it although a deleted one in the bin has its issuer. Otherwise the answer is 409 with the code `in_bin`', schema: {type: boolean}}
     ConfirmLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
     CutOffAccounts: {name: cut_off_accounts, in: query, description: "Confirms an update that may part the provider's users from their accounts. Without it, such an update gets 409 `cuts_off_accounts`", schema: {type: boolean}}
+    GrantNewScopes: {name: grant_new_scopes, in: query, description: "Gives the scopes that the write brings to the API's approved subscribers, unless a subscription names its own. Without this they do not get them, and a write by which they would then lose a call gets 409 `new_scopes`", schema: {type: boolean}}
+    WithholdNewScopes: {name: withhold_new_scopes, in: query, description: "Keeps the scopes that the write brings from the API's approved subscribers, even if they lose a call by that", schema: {type: boolean}}
+    AskNewScopes: {name: ask_new_scopes, in: query, description: "Without one of the two answers, the write gets 409 `new_scopes` even if no subscriber would lose a call, but only lack a new scope", schema: {type: boolean}}
     DiscardDraft: {name: discard_draft, in: query, description: "Confirms that an administrator's write may discard the draft of the API's developer. Without it, such a write gets 409 `discards_draft`", schema: {type: boolean}}
   headers:
     Immutable: {required: true, schema: {type: string, pattern: '^public, max-age=[0-9]+, immutable$'}}
@@ -127,6 +130,8 @@ components:
         snapshot: {type: string, description: Path of the snapshot to load before the next poll}
         holds: {type: object, additionalProperties: {type: integer}, description: 'Number of objects in the tenant, by kind'}
         settings: {type: string, description: 'With `discards_draft`: what the draft changes'}
+        scopes: {type: string, description: 'With `new_scopes`: their names'}
+        operation: {type: string, description: 'With `new_scopes`: one that subscribers lose without them'}
         accounts: {type: integer, description: 'With `cuts_off_accounts`: how many the provider has, up to 50,000'}
         disabled_accounts: {type: integer, description: 'With `cuts_off_accounts`: how many of those are disabled'}
         key_manager: {type: string, description: The key manager where the request failed}

@@ -274,7 +274,7 @@ paths:
     get:
       operationId: listOpenAPIUsage
       tags: [Applications]
-      summary: List what an application has used of open APIs with plans, and what is left of their limits
+      summary: List what an application has used of open APIs that have plans or are deprecated, and what is left of their limits
       description: It has the APIs that the application has called without a subscription, by name.
       x-keyraft-tenanted: true
       security: [{developer: []}]
@@ -463,6 +463,8 @@ components:
       properties:
         <<: *subscription-usage-fields
         api: {type: string}
+        api_deprecated: {type: boolean}
+        api_sunset_at: {type: integer, format: int64, description: 'From when the API refuses every call, in Unix seconds'}
     OpenAPIUsageList:
       type: object
       required: [items]

@@ -434,10 +434,10 @@ components:
         request_changed: {type: boolean, description: 'The request that waits replaces another, so its approval needs `If-Match`'}
         production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that it gives while it is active. At an API that is not open, tokens and API keys count only for these"}
-        all_scopes: {type: boolean, description: "True if it has all that are not `assigned_only`, also later ones. For a client without an application, it then limits nothing"}
+        all_scopes: {type: boolean, description: "True if nobody has named its scopes, and it has all of the API's that are not `assigned_only`. An approved one gets a later scope only by `grant_new_scopes`"}
         missing_scopes:
           type: array
-          description: 'It is active and for these scopes, but its holder cannot get them. With `all_scopes`, they are not in `scopes`'
+          description: 'It is active and for these scopes, but its holder cannot get them. They are in `scopes` only if somebody has named them'
           items:
             type: object
             required: [scope, reason, detail]
@@ -456,7 +456,7 @@ components:
         head: {type: integer, format: int64}
         receipt: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/Confirmation'}}
         complete: {type: boolean}
-        warnings: {type: array, items: {type: string}, description: 'After an approval: the keys at other servers that are not ready for the API'}
+        warnings: {type: array, items: {type: string}, description: 'Not in lists. What to ask for if a plain token is not for the API, and after an approval the keys at other servers that are not ready for it'}
 
     Requester:
       type: object
@@ -488,7 +488,7 @@ components:
         key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'The default is `PRODUCTION`, which covers sandbox keys too'}
         plan: {type: string, description: "One of the API's plans. Without it, the subscription follows the API's default"}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes. The default is `all_scopes`"}
-        all_scopes: {type: boolean, description: 'Instead of `scopes`: all that are not `assigned_only`, also later ones'}
+        all_scopes: {type: boolean, description: 'Instead of `scopes`: all that the API has now and are not `assigned_only`'}
 
     SubscriptionApproval:
       type: object

@@ -223,17 +223,20 @@ type PutAPI struct {
 	Api    *state.API             `protobuf:"bytes,1,opt,name=api,proto3" json:"api,omitempty"`
 	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	// These are created with the API. If one exists, the command is rejected as Stale.
-	NewScopes     []*state.Scope          `protobuf:"bytes,3,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
-	NewRoles      []string                `protobuf:"bytes,4,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
-	ByDeveloper   bool                    `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`     // its owner has sent it, so what is not free waits
-	ConfirmFor    []uint64                `protobuf:"varint,6,rep,packed,name=confirm_for,json=confirmFor,proto3" json:"confirm_for,omitempty"` // the global key managers for which an operator confirms its audiences and scopes
-	Confirm       bool                    `protobuf:"varint,7,opt,name=confirm,proto3" json:"confirm,omitempty"`                                // an administrator puts it in force, in place of its draft
-	DiscardDraft  bool                    `protobuf:"varint,51,opt,name=discard_draft,json=discardDraft,proto3" json:"discard_draft,omitempty"`
-	Disables      bool                    `protobuf:"varint,52,opt,name=disables,proto3" json:"disables,omitempty"`                                 // the request asks to disable the API, which may be disabled already
-	HasCredential bool                    `protobuf:"varint,240,opt,name=has_credential,json=hasCredential,proto3" json:"has_credential,omitempty"` // with by_developer: a gateway gives its backend a credential
-	Documentation *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"`                        // if it is missing, the stored one stays
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NewScopes     []*state.Scope `protobuf:"bytes,3,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
+	NewRoles      []string       `protobuf:"bytes,4,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
+	ByDeveloper   bool           `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`     // its owner has sent it, so what is not free waits
+	ConfirmFor    []uint64       `protobuf:"varint,6,rep,packed,name=confirm_for,json=confirmFor,proto3" json:"confirm_for,omitempty"` // the global key managers for which an operator confirms its audiences and scopes
+	Confirm       bool           `protobuf:"varint,7,opt,name=confirm,proto3" json:"confirm,omitempty"`                                // an administrator puts it in force, in place of its draft
+	DiscardDraft  bool           `protobuf:"varint,51,opt,name=discard_draft,json=discardDraft,proto3" json:"discard_draft,omitempty"`
+	Disables      bool           `protobuf:"varint,52,opt,name=disables,proto3" json:"disables,omitempty"`                                 // the request asks to disable the API, which may be disabled already
+	HasCredential bool           `protobuf:"varint,240,opt,name=has_credential,json=hasCredential,proto3" json:"has_credential,omitempty"` // with by_developer: a gateway gives its backend a credential
+	// The answer to whether present subscribers get the scopes that the write brings. Without one, they do not.
+	GrantedScopes  []string                `protobuf:"bytes,1500,rep,name=granted_scopes,json=grantedScopes,proto3" json:"granted_scopes,omitempty"`
+	WithheldScopes []string                `protobuf:"bytes,1501,rep,name=withheld_scopes,json=withheldScopes,proto3" json:"withheld_scopes,omitempty"`
+	Documentation  *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"` // if it is missing, the stored one stays
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PutAPI) Reset() {
@@ -334,6 +337,20 @@ func (x *PutAPI) GetHasCredential() bool {
 		return x.HasCredential
 	}
 	return false
+}
+
+func (x *PutAPI) GetGrantedScopes() []string {
+	if x != nil {
+		return x.GrantedScopes
+	}
+	return nil
+}
+
+func (x *PutAPI) GetWithheldScopes() []string {
+	if x != nil {
+		return x.WithheldScopes
+	}
+	return nil
 }
 
 func (x *PutAPI) GetDocumentation() *state.APIDocumentation {
@@ -492,7 +509,7 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x05purge\x18\x06 \x01(\bR\x05purge:\r\x88\xb5\x18]\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01\"p\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
 	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\xba\x03\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\x8c\x04\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
@@ -505,7 +522,9 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\aconfirm\x18\a \x01(\bR\aconfirm\x12#\n" +
 	"\rdiscard_draft\x183 \x01(\bR\fdiscardDraft\x12\x1a\n" +
 	"\bdisables\x184 \x01(\bR\bdisables\x12&\n" +
-	"\x0ehas_credential\x18\xf0\x01 \x01(\bR\rhasCredential\x12H\n" +
+	"\x0ehas_credential\x18\xf0\x01 \x01(\bR\rhasCredential\x12&\n" +
+	"\x0egranted_scopes\x18\xdc\v \x03(\tR\rgrantedScopes\x12(\n" +
+	"\x0fwithheld_scopes\x18\xdd\v \x03(\tR\x0ewithheldScopes\x12H\n" +
 	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\t\x88\xb5\x18_\x92\xb5\x18\x01\x05\"\x93\x01\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +

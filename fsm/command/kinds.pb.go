@@ -139,6 +139,7 @@ const (
 	KindReleaseHolders           Kind = 160
 	KindEndLeakedSecrets         Kind = 165
 	KindContinueMigration        Kind = 200
+	KindReleaseScope             Kind = 243
 	KindResumeCopy               Kind = 249
 )
 
@@ -277,6 +278,7 @@ func (*ContinueAPIChange) Kind() Kind        { return KindContinueAPIChange }
 func (*ReleaseHolders) Kind() Kind           { return KindReleaseHolders }
 func (*EndLeakedSecrets) Kind() Kind         { return KindEndLeakedSecrets }
 func (*ContinueMigration) Kind() Kind        { return KindContinueMigration }
+func (*ReleaseScope) Kind() Kind             { return KindReleaseScope }
 func (*ResumeCopy) Kind() Kind               { return KindResumeCopy }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
@@ -552,6 +554,8 @@ func newPayload(k Kind) Command {
 		return &EndLeakedSecrets{}
 	case KindContinueMigration:
 		return &ContinueMigration{}
+	case KindReleaseScope:
+		return &ReleaseScope{}
 	case KindResumeCopy:
 		return &ResumeCopy{}
 	}

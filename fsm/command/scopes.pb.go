@@ -446,6 +446,59 @@ func (x *DeleteScope) GetExpect() uint64 {
 	return 0
 }
 
+// ReleaseScope takes a deleted scope from the next batch of clients and API keys that still name it. It is a Conflict if that exists.
+type ReleaseScope struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseScope) Reset() {
+	*x = ReleaseScope{}
+	mi := &file_fsm_command_scopes_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseScope) ProtoMessage() {}
+
+func (x *ReleaseScope) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_scopes_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseScope.ProtoReflect.Descriptor instead.
+func (*ReleaseScope) Descriptor() ([]byte, []int) {
+	return file_fsm_command_scopes_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReleaseScope) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ReleaseScope) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 var File_fsm_command_scopes_proto protoreflect.FileDescriptor
 
 const file_fsm_command_scopes_proto_rawDesc = "" +
@@ -478,7 +531,10 @@ const file_fsm_command_scopes_proto_rawDesc = "" +
 	"\vDeleteScope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\r\x88\xb5\x182\x92\xb5\x18\x01\r\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\r\x88\xb5\x182\x92\xb5\x18\x01\r\xa0\xb5\x18\x01\"R\n" +
+	"\fReleaseScope\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name:\x16\x88\xb5\x18\xf3\x01\x92\xb5\x18\x01\r\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_scopes_proto_rawDescOnce sync.Once
@@ -492,7 +548,7 @@ func file_fsm_command_scopes_proto_rawDescGZIP() []byte {
 	return file_fsm_command_scopes_proto_rawDescData
 }
 
-var file_fsm_command_scopes_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_fsm_command_scopes_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_fsm_command_scopes_proto_goTypes = []any{
 	(*PutRole)(nil),        // 0: keyraft.command.v1.PutRole
 	(*DeleteRole)(nil),     // 1: keyraft.command.v1.DeleteRole
@@ -501,19 +557,20 @@ var file_fsm_command_scopes_proto_goTypes = []any{
 	(*DeleteGroup)(nil),    // 4: keyraft.command.v1.DeleteGroup
 	(*PutScope)(nil),       // 5: keyraft.command.v1.PutScope
 	(*DeleteScope)(nil),    // 6: keyraft.command.v1.DeleteScope
-	(*state.Role)(nil),     // 7: keyraft.state.v1.Role
-	(*state.Group)(nil),    // 8: keyraft.state.v1.Group
-	(*state.Scope)(nil),    // 9: keyraft.state.v1.Scope
+	(*ReleaseScope)(nil),   // 7: keyraft.command.v1.ReleaseScope
+	(*state.Role)(nil),     // 8: keyraft.state.v1.Role
+	(*state.Group)(nil),    // 9: keyraft.state.v1.Group
+	(*state.Scope)(nil),    // 10: keyraft.state.v1.Scope
 }
 var file_fsm_command_scopes_proto_depIdxs = []int32{
-	7, // 0: keyraft.command.v1.PutRole.role:type_name -> keyraft.state.v1.Role
-	8, // 1: keyraft.command.v1.PutGroup.group:type_name -> keyraft.state.v1.Group
-	9, // 2: keyraft.command.v1.PutScope.scope:type_name -> keyraft.state.v1.Scope
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	8,  // 0: keyraft.command.v1.PutRole.role:type_name -> keyraft.state.v1.Role
+	9,  // 1: keyraft.command.v1.PutGroup.group:type_name -> keyraft.state.v1.Group
+	10, // 2: keyraft.command.v1.PutScope.scope:type_name -> keyraft.state.v1.Scope
+	3,  // [3:3] is the sub-list for method output_type
+	3,  // [3:3] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_scopes_proto_init() }
@@ -528,7 +585,7 @@ func file_fsm_command_scopes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_scopes_proto_rawDesc), len(file_fsm_command_scopes_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

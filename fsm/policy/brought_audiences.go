@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -11,12 +12,17 @@ import (
 // MaxAudiences limits the audiences of a token.
 const MaxAudiences = 16
 
+// maxCompared limits the audiences among which KeepOldest chooses.
+const maxCompared = 256
+
 // AudienceRequest describes a token whose request names no audience.
 type AudienceRequest struct {
 	Scope   string // that the token gets, separated by spaces
 	IsPlain bool   // the request names no scope either
 	// Allows, if set, reports whether the token may have the audience of an API that admits its caller.
 	Allows func(audience string) bool
+
+	isWhole bool // the search goes on after the token is full
 }
 
 // Brought says which APIs a token is for without naming them.
@@ -48,6 +54,53 @@ func (c *Caller) FindAudiences(r AudienceRequest) Brought {
 	return found
 }
 
+// FindPlainToken returns the scopes, sorted, and the audiences beside the default that a request of the caller gets if it names
+// neither. holder is the caller's client or key. It fails only if the store cannot be read.
+func (c *Caller) FindPlainToken(holder *Holder) (scopes, audiences []string, err error) {
+	scopes = slices.Compact(slices.Sorted(slices.Values(holder.AppendScopes(nil))))
+	scopes = slices.DeleteFunc(scopes, func(name string) bool { return holder.CheckScope(name) != nil })
+
+	plain := AudienceRequest{Scope: strings.Join(scopes, " "), IsPlain: true}
+	found := c.FindAudiences(plain)
+	if len(found.Audiences) >= MaxAudiences { // the default takes one place
+		found, err = c.KeepOldest(plain, MaxAudiences-1)
+	}
+	return scopes, found.Audiences, err
+}
+
+// KeepOldest returns up to limit of the audiences that FindAudiences has for a plain request, for a token that has no room for all.
+// Those of the oldest subscriptions stay, so that a new one costs the caller none of her APIs. It reads from disk.
+func (c *Caller) KeepOldest(r AudienceRequest, limit int) (Brought, error) {
+	r.isWhole = true
+	found := c.FindAudiences(r)
+
+	var err error
+	var all []*state.Subscription
+	c.eachSubscription(func(rule *state.Subscription) bool {
+		var s *state.Subscription
+		if s, err = c.v.Subscription(c.tenant, rule.GetApi(), rule.GetHolder()); s != nil {
+			all = append(all, s)
+		}
+		return err == nil
+	})
+	slices.SortStableFunc(all, func(a, b *state.Subscription) int { return cmp.Compare(a.GetCreatedAt(), b.GetCreatedAt()) })
+
+	var kept []string
+	keep := func(audiences []string) {
+		for _, audience := range audiences {
+			if len(kept) < limit && slices.Contains(found.Audiences, audience) && !slices.Contains(kept, audience) {
+				kept = append(kept, audience)
+			}
+		}
+	}
+	for _, s := range all {
+		keep(cmp.Or(c.v.ScopesOfAPI(c.tenant, s.GetApi()), c.v.RuleOfAPIWithoutScope(c.tenant, s.GetApi())).GetBrings())
+	}
+	keep(found.Audiences) // those of open APIs
+	found.Audiences = kept
+	return found, err
+}
+
 func (c *Caller) collectAudiences(r AudienceRequest, fits func(audience string) bool) (found Brought) {
 	add := func(api *state.AudienceRule) (wantsMore bool) {
 		for _, audience := range api.GetBrings() {
@@ -58,7 +111,7 @@ func (c *Caller) collectAudiences(r AudienceRequest, fits func(audience string) 
 				found.Audiences = append(found.Audiences, audience)
 			}
 		}
-		return len(found.Audiences) <= MaxAudiences
+		return len(found.Audiences) <= MaxAudiences || r.isWhole && len(found.Audiences) < maxCompared
 	}
 
 	for name := range strings.FieldsSeq(r.Scope) {

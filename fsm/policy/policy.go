@@ -16,6 +16,8 @@ type Holder struct {
 	Limit func(scope string) bool
 	// RootClient is the claim root_client of an exchanged token, or "".
 	RootClient string
+	// OnlyGiven leaves out the scopes that a key may merely ask for at an open API. The state machine compares without them.
+	OnlyGiven bool
 
 	v      *state.View
 	tenant *state.Tenant

@@ -130,6 +130,7 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 	} {
 		w := newWorld(t, c.subscriptions...)
 		holder := ForClient(w.View, w.tenant, c.client)
+		holder.OnlyGiven = true
 
 		var got []string
 		for _, scope := range []string{"read", "write", "refund", "audit", "tiles", "edit", "shared"} {
@@ -143,6 +144,27 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 		assert.Equal(t, c.want, got, name)
 		assert.Subset(t, holder.AppendScopes(nil), c.want, name)
 	}
+}
+
+func TestOnlyAKeyWithoutScopesMayAskForThoseOfAnOpenAPI(t *testing.T) {
+	t.Parallel()
+	emptied, shared := key(), key()
+	emptied.StaysNarrow = true
+	shared.SharedBy = "other"
+	check := func(w world, client *state.Client, scope string) error {
+		holder := ForClient(w.View, w.tenant, client)
+		assert.NotContains(t, holder.AppendScopes(nil), scope, "it never comes unasked")
+		return holder.CheckScope(scope)
+	}
+
+	w := newWorld(t, active()...)
+	assert.NoError(t, check(w, key(), "tiles"))
+	assert.NoError(t, check(w, key("openid"), "tiles"))
+	assert.ErrorIs(t, check(w, key(), "edit"), ErrNotRegistered, "it is assigned_only")
+	for _, client := range []*state.Client{key("read"), emptied, shared, {Tenant: tenantID, Id: "lone"}} {
+		assert.ErrorIs(t, check(w, client, "tiles"), ErrNotRegistered, "%v", client)
+	}
+	assert.ErrorIs(t, check(newWorld(t, &state.Subscription{Api: "maps", Blocked: true}), key(), "tiles"), ErrNotRegistered)
 }
 
 func TestWhatADeveloperMayName(t *testing.T) {

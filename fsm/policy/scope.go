@@ -37,7 +37,7 @@ func (h *Holder) CheckScope(name string) error {
 
 	registered := h.isRegisteredFor(name)
 	switch {
-	case !registered && !h.isSubscribedTo(name):
+	case !registered && !h.isSubscribedTo(name) && !h.MayAskAtOpenAPI(name):
 		return ErrNotRegistered
 	case !registered && h.lacksOwnerFor(name):
 		return ErrNeedsRole
@@ -69,7 +69,7 @@ func (h *Holder) isRegisteredFor(name string) bool {
 	switch {
 	case h.client == nil, slices.Contains(scopes, name), slices.Contains(h.Offer, name):
 		return true
-	case len(scopes) == 0 && h.forUser && oauth.IsStandardScope(name): // OpenID Connect Core §5.4, §11
+	case len(scopes) == 0 && !h.client.GetStaysNarrow() && h.forUser && oauth.IsStandardScope(name): // OpenID Connect Core §5.4, §11
 		return true
 	case isOwn(name) && (!h.isApproved || isChild): // it must not reach Keyraft's APIs through another scope
 		return false

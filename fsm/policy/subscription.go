@@ -18,7 +18,7 @@ type source uint8
 const (
 	noAPI      source = iota // none names it, or the holder has no application
 	refused                  // it needs a subscription that gives it
-	open                     // a developer may name it in a key
+	open                     // a developer may name it in a key, and a key that names no scopes may ask for it
 	subscribed               // a key that names no scopes has it
 )
 
@@ -62,17 +62,42 @@ func (h *Holder) hasOwnSubscriptionTo(name string) (found bool) {
 
 // eachOwnSubscription calls fn for the subscriptions that the client holds itself, with the scopes of their APIs. It leaves out those
 // that add nothing: an agent keeps to the scopes that it is registered for, and so does any client that is registered for some of an
-// API's, unless the subscription names its own.
+// API's, unless the subscription names its own. It does not gain the others by losing the last of these.
 func (h *Holder) eachOwnSubscription(fn func(api *state.AudienceRule, s *state.Subscription)) {
 	if h.client == nil || h.client.GetAgent() != nil {
 		return
 	}
 	h.v.EachSubscriptionRule(h.tenant.GetId(), subscription.OfClient(0, h.client.GetId()), func(s *state.Subscription) {
 		api := h.v.ScopesOfAPI(h.tenant.GetId(), s.GetApi())
-		if s.ScopeRule().Limited || !slices.ContainsFunc(h.client.GetScopes(), api.HasScope) {
+		if !keepsToRegistration(h.client, api, s) {
 			fn(api, s)
 		}
 	})
+}
+
+// keepsToRegistration reports whether a client's own subscription gives it no scope that it is not registered for. api is the result
+// of ScopesOfAPI.
+func keepsToRegistration(client *state.Client, api *state.AudienceRule, s *state.Subscription) bool {
+	terms := s.Terms()
+	return !terms.NamesScopes() && (terms.GetByRegistration() || slices.ContainsFunc(client.GetScopes(), api.HasScope))
+}
+
+// MayAskAtOpenAPI reports whether the holder is a key that names no scopes, and may ask for one because an API that is open to it
+// uses that. Its developer could name it just as well. A request without a scope does not get it.
+func (h *Holder) MayAskAtOpenAPI(name string) (may bool) {
+	tenant := h.tenant.GetId()
+	if h.OnlyGiven || !h.client.TakesSubscribedScopes() || h.isShared() || !h.v.IsScopeOfOpenAPI(tenant, name) {
+		return false
+	}
+	if h.v.IsApplicationSuspended(tenant, h.client.GetApplication()) {
+		return false
+	}
+
+	h.v.EachOpenAPIWithScope(tenant, name, func(api *state.AudienceRule) (isDone, wantsMore bool) {
+		may = h.findSourceAt(api, name) == open
+		return may, !may
+	})
+	return may && !slices.ContainsFunc(h.v.WithIncluded(tenant, []string{name}), isOwn)
 }
 
 // findSourceAt returns what one API, which names the scope, does for the application.
@@ -159,7 +184,7 @@ func (h *Holder) AppendScopes(scopes []string) []string {
 	})
 
 	sharedBy, id := h.application()
-	if id == "" || h.client.GetAgent() != nil || state.NarrowsKey(h.namedScopes()) {
+	if id == "" || h.client.GetAgent() != nil || h.client.GetStaysNarrow() || state.NarrowsKey(h.namedScopes()) {
 		return scopes
 	}
 	h.v.EachSubscriptionRule(h.tenant.GetId(), subscription.OfApplication(sharedBy, id), func(s *state.Subscription) {

@@ -65,6 +65,11 @@ func (v *View) eachAPIIn(index, tenant, scope string, fn func(*AudienceRule) boo
 // IsScopeOfAPI reports whether any API names the scope.
 func (v *View) IsScopeOfAPI(tenant, scope string) bool { return v.hasRule(tenant, ruleOfScope, scope) }
 
+// IsScopeOfOpenAPI reports whether an API that needs no subscription names the scope.
+func (v *View) IsScopeOfOpenAPI(tenant, scope string) bool {
+	return v.hasRule(tenant, ruleOfOpenScope, scope)
+}
+
 // HasSubscriptions reports whether a holder has a subscription to any API, in any state.
 func (v *View) HasSubscriptions(tenant, holder string) bool {
 	return v.hasRule(tenant, ruleOfSubscription, holder)
@@ -178,5 +183,5 @@ func NarrowsKey(scopes []string) bool {
 
 // TakesSubscribedScopes reports whether the client, which may be nil, has the scopes of its application's subscriptions.
 func (c *Client) TakesSubscribedScopes() bool {
-	return c.BelongsToApplication() && c.GetAgent() == nil && !NarrowsKey(c.GetScopes())
+	return c.BelongsToApplication() && c.GetAgent() == nil && !c.GetStaysNarrow() && !NarrowsKey(c.GetScopes())
 }

@@ -120,7 +120,7 @@ type API struct {
 	AccessTokenTyp string   `protobuf:"bytes,25,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,26,opt,name=backend,proto3" json:"backend,omitempty"`
-	SandboxBackend string `protobuf:"bytes,27,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`   // for sandbox keys
+	SandboxBackend string `protobuf:"bytes,27,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`   // for sandbox keys; see also match.SandboxByProxy
 	KeepHost       bool   `protobuf:"varint,28,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                    // the backend gets the caller's Host instead of its own
 	KeepOrigin     bool   `protobuf:"varint,481,opt,name=keep_origin,json=keepOrigin,proto3" json:"keep_origin,omitempty"`             // it gets the Origin of a page that the gateway has allowed
 	BackendTimeout int64  `protobuf:"varint,29,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"`  // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
@@ -160,6 +160,10 @@ type API struct {
 	AssignedScopes []string `protobuf:"bytes,44,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"`
 	// the keys of the closed operations that its developer may open again, since she has closed them; set by the state machine
 	ClosedByDeveloper []string `protobuf:"bytes,240,rep,name=closed_by_developer,json=closedByDeveloper,proto3" json:"closed_by_developer,omitempty"`
+	// An approver's grant lists its scopes. Without this, one that names none follows the API, as it does at feature level 2.
+	ListsGrants bool `protobuf:"varint,1500,opt,name=lists_grants,json=listsGrants,proto3" json:"lists_grants,omitempty"`
+	// those of its scopes, or its draft's, that unnamed grants get when the scope comes into force; set by the state machine
+	ScopesForSubscribers []string `protobuf:"bytes,1501,rep,name=scopes_for_subscribers,json=scopesForSubscribers,proto3" json:"scopes_for_subscribers,omitempty"`
 	// Which web pages may call it through the gateways' reverse proxy (CORS).
 	AllowedOrigins   []string `protobuf:"bytes,45,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`         // * stands for all; empty: CORS is left to the backend
 	AllowCookies     bool     `protobuf:"varint,46,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`              // pages at a named origin may send cookies
@@ -567,6 +571,20 @@ func (x *API) GetAssignedScopes() []string {
 func (x *API) GetClosedByDeveloper() []string {
 	if x != nil {
 		return x.ClosedByDeveloper
+	}
+	return nil
+}
+
+func (x *API) GetListsGrants() bool {
+	if x != nil {
+		return x.ListsGrants
+	}
+	return false
+}
+
+func (x *API) GetScopesForSubscribers() []string {
+	if x != nil {
+		return x.ScopesForSubscribers
 	}
 	return nil
 }
@@ -1433,12 +1451,15 @@ func (x *MCPScopes) GetAll() []string {
 
 // Terms are the key types and scopes that a subscription gives, or that its subscriber asks for.
 type Terms struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	SandboxOnly   bool                   `protobuf:"varint,1,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
-	Limited       bool                   `protobuf:"varint,2,opt,name=limited,proto3" json:"limited,omitempty"` // they are for the listed scopes, and not for all of the API's that are not assigned_only
-	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	SandboxOnly bool                   `protobuf:"varint,1,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
+	Limited     bool                   `protobuf:"varint,2,opt,name=limited,proto3" json:"limited,omitempty"` // they are for the listed scopes, and not for all of the API's that are not assigned_only
+	Scopes      []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Unnamed     bool                   `protobuf:"varint,1500,opt,name=unnamed,proto3" json:"unnamed,omitempty"` // the approver has named no scopes, so the list is what the API had then
+	// of unnamed terms: their client is or was registered for some of the API's scopes, and gets no others by them
+	ByRegistration bool `protobuf:"varint,1501,opt,name=by_registration,json=byRegistration,proto3" json:"by_registration,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Terms) Reset() {
@@ -1490,6 +1511,20 @@ func (x *Terms) GetScopes() []string {
 		return x.Scopes
 	}
 	return nil
+}
+
+func (x *Terms) GetUnnamed() bool {
+	if x != nil {
+		return x.Unnamed
+	}
+	return false
+}
+
+func (x *Terms) GetByRegistration() bool {
+	if x != nil {
+		return x.ByRegistration
+	}
+	return false
 }
 
 // Subscription lets an application, or a client that has none, call an API. It is what was granted, what is asked, and
@@ -1823,7 +1858,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xdb\x17\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xda\x18\n" +
 	"\x03API\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
 	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
@@ -1883,7 +1918,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"operations\x12\x1c\n" +
 	"\x06scopes\x18+ \x03(\tB\x04\xe0\xb5\x18\x02R\x06scopes\x125\n" +
 	"\x0fassigned_scopes\x18, \x03(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\x0eassignedScopes\x12A\n" +
-	"\x13closed_by_developer\x18\xf0\x01 \x03(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\x11closedByDeveloper\x121\n" +
+	"\x13closed_by_developer\x18\xf0\x01 \x03(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\x11closedByDeveloper\x124\n" +
+	"\flists_grants\x18\xdc\v \x01(\bB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\vlistsGrants\x12G\n" +
+	"\x16scopes_for_subscribers\x18\xdd\v \x03(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\x14scopesForSubscribers\x121\n" +
 	"\x0fallowed_origins\x18- \x03(\tB\b\x98\xb5\x18\x01\xc0\xb5\x18\x04R\x0eallowedOrigins\x12-\n" +
 	"\rallow_cookies\x18. \x01(\bB\b\x98\xb5\x18\x02\xc0\xb5\x18\x03R\fallowCookies\x122\n" +
 	"\x11checks_preflights\x18\xdd\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\x10checksPreflights\x12.\n" +
@@ -1989,11 +2026,13 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"h\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\xb9\x01\n" +
 	"\x05Terms\x12'\n" +
 	"\fsandbox_only\x18\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\vsandboxOnly\x12\x18\n" +
 	"\alimited\x18\x02 \x01(\bR\alimited\x12\x1c\n" +
-	"\x06scopes\x18\x03 \x03(\tB\x04\xc0\xb5\x18\x04R\x06scopes\"\x82\x05\n" +
+	"\x06scopes\x18\x03 \x03(\tB\x04\xc0\xb5\x18\x04R\x06scopes\x12\x1f\n" +
+	"\aunnamed\x18\xdc\v \x01(\bB\x04\xb0\xb5\x18\x01R\aunnamed\x12.\n" +
+	"\x0fby_registration\x18\xdd\v \x01(\bB\x04\xb0\xb5\x18\x01R\x0ebyRegistration\"\x82\x05\n" +
 	"\fSubscription\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x16\n" +
 	"\x03api\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x03api\x12\x1c\n" +

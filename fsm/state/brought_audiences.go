@@ -19,6 +19,19 @@ func (v *View) RuleOfAPIWithoutScope(tenant, api string) *AudienceRule {
 	return getRecord[*AudienceRule](v, storage.AppendString(appendRuleKey(buf[:0], tenant, ruleOfNoScope, ""), api))
 }
 
+// OpenAPINames returns the sorted names of the open APIs that take our tokens or have scopes.
+func (v *View) OpenAPINames(tenant string) (names []string) {
+	for _, index := range [...]string{ruleOfScopes, ruleOfNoScope} {
+		treeOf(v).Root().WalkPrefix(appendRuleKey(nil, tenant, index, ""), func(_ []byte, record any) bool {
+			if rule := record.(*AudienceRule); rule.GetOpen() {
+				names = append(names, rule.GetApi())
+			}
+			return false
+		})
+	}
+	return SortedIDs(names)
+}
+
 // EachOpenAPIWithScope is EachAPIWithScope for the APIs that need no subscription. Once fn is done with an API, it may be spared the
 // others that have the same audiences.
 func (v *View) EachOpenAPIWithScope(tenant, scope string, fn func(*AudienceRule) (isDone, wantsMore bool)) {

@@ -32,10 +32,12 @@ type Client struct {
 	Name     string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Disabled bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	// What it may ask for.
-	GrantTypes         []string `protobuf:"bytes,5,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
-	ResponseTypes      []string `protobuf:"bytes,6,rep,name=response_types,json=responseTypes,proto3" json:"response_types,omitempty"`
-	Scopes             []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	DefaultScopes      []string `protobuf:"bytes,8,rep,name=default_scopes,json=defaultScopes,proto3" json:"default_scopes,omitempty"`                  // those of scopes that need no request
+	GrantTypes    []string `protobuf:"bytes,5,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
+	ResponseTypes []string `protobuf:"bytes,6,rep,name=response_types,json=responseTypes,proto3" json:"response_types,omitempty"`
+	Scopes        []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	DefaultScopes []string `protobuf:"bytes,8,rep,name=default_scopes,json=defaultScopes,proto3" json:"default_scopes,omitempty"` // those of scopes that need no request
+	// it has lost the last scope that narrowed it by that scope's deletion, and gains none by that; set by the state machine
+	StaysNarrow        bool     `protobuf:"varint,1500,opt,name=stays_narrow,json=staysNarrow,proto3" json:"stays_narrow,omitempty"`
 	Resources          []string `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`                                               // allowed resource indicators (RFC 8707)
 	DeveloperResources []string `protobuf:"bytes,114,rep,name=developer_resources,json=developerResources,proto3" json:"developer_resources,omitempty"` // those that count only while an API offers them
 	DetailsTypes       []string `protobuf:"bytes,10,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`                    // authorization_details types (RFC 9396)
@@ -252,6 +254,13 @@ func (x *Client) GetDefaultScopes() []string {
 		return x.DefaultScopes
 	}
 	return nil
+}
+
+func (x *Client) GetStaysNarrow() bool {
+	if x != nil {
+		return x.StaysNarrow
+	}
+	return false
 }
 
 func (x *Client) GetResources() []string {
@@ -1575,7 +1584,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xd1/\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x870\n" +
 	"\x06Client\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x02id\x12\x1c\n" +
@@ -1585,7 +1594,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"grantTypes\x12/\n" +
 	"\x0eresponse_types\x18\x06 \x03(\tB\b\x90\xb5\x18\x03\xc0\xb5\x18\x05R\rresponseTypes\x12 \n" +
 	"\x06scopes\x18\a \x03(\tB\b\x90\xb5\x18\x03\xc0\xb5\x18\x05R\x06scopes\x12+\n" +
-	"\x0edefault_scopes\x18\b \x03(\tB\x04\x90\xb5\x18\x04R\rdefaultScopes\x12\"\n" +
+	"\x0edefault_scopes\x18\b \x03(\tB\x04\x90\xb5\x18\x04R\rdefaultScopes\x124\n" +
+	"\fstays_narrow\x18\xdc\v \x01(\bB\x10\x90\xb5\x18\x01\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\vstaysNarrow\x12\"\n" +
 	"\tresources\x18\t \x03(\tB\x04\x90\xb5\x18\x04R\tresources\x125\n" +
 	"\x13developer_resources\x18r \x03(\tB\x04\x90\xb5\x18\x04R\x12developerResources\x12)\n" +
 	"\rdetails_types\x18\n" +

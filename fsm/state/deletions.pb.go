@@ -28,11 +28,12 @@ const (
 // an application, so that its last calls can be billed.
 type Deletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Head          uint64                 `protobuf:"varint,1,opt,name=head,proto3" json:"head,omitempty"`                            // of the event log after the deletion
-	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
-	Api           *API                   `protobuf:"bytes,3,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context, audiences and scopes, which other API developers leave alone
-	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                           // of the API that a scope belonged to; she may create it again. Or of an application
-	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                             // of an application
+	Head          uint64                 `protobuf:"varint,1,opt,name=head,proto3" json:"head,omitempty"`                                  // of the event log after the deletion
+	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`       // seconds
+	Api           *API                   `protobuf:"bytes,3,opt,name=api,proto3" json:"api,omitempty"`                                     // only its owner, name, context, audiences and scopes, which other API developers leave alone
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                                 // of the API that a scope belonged to; she may create it again. Or of an application
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                   // of an application
+	IsReleased    bool                   `protobuf:"varint,1500,opt,name=is_released,json=isReleased,proto3" json:"is_released,omitempty"` // a scope leaves its holders, also those that come back from the bin
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,18 +103,27 @@ func (x *Deletion) GetName() string {
 	return ""
 }
 
+func (x *Deletion) GetIsReleased() bool {
+	if x != nil {
+		return x.IsReleased
+	}
+	return false
+}
+
 var File_fsm_state_deletions_proto protoreflect.FileDescriptor
 
 const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\x90\x01\n" +
+	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xb2\x01\n" +
 	"\bDeletion\x12\x12\n" +
 	"\x04head\x18\x01 \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x02 \x01(\x03R\texpiresAt\x12'\n" +
 	"\x03api\x18\x03 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x14\n" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04nameB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x04name\x18\x05 \x01(\tR\x04name\x12 \n" +
+	"\vis_released\x18\xdc\v \x01(\bR\n" +
+	"isReleasedB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_deletions_proto_rawDescOnce sync.Once

@@ -306,6 +306,18 @@ func (r Rules) HasFormerHolders(target Ref) (bool, error) {
 	return r.isIn(target.Name, ClientsByScope, OtherClientsByScope)
 }
 
+// IsScopeStillHeld reports whether a scope was deleted and means nothing without its record, but has yet to leave its holders.
+func (r Rules) IsScopeStillHeld(name string) (bool, error) {
+	tenant := r.v.Tenant(r.tenant)
+	if tenant == nil || len(name) > math.MaxUint16 || r.v.KnowsScope(tenant, name) {
+		return false, nil
+	}
+	if d, err := r.v.Deletion(r.tenant, RefScope, name); !d.GetIsReleased() || err != nil {
+		return d != nil, err
+	}
+	return r.isIn(name, ClientsByScope, OtherClientsByScope, APIKeysByScope)
+}
+
 // ClientsWithScope returns the sorted IDs of up to limit clients that name a scope.
 func (r Rules) ClientsWithScope(name string, limit int) ([]string, error) {
 	asking, errAsking := lookUp(r.scan, r.tenant, ClientsByScope, limit, name)

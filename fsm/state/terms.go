@@ -9,11 +9,20 @@ func (t *Terms) ScopesAt(api *API) []string {
 	}
 
 	all := api.SubscribableScopes()
-	if t.GetLimited() { // in the order in which they were named
-		return slices.DeleteFunc(slices.Clone(t.GetScopes()), func(name string) bool { return !slices.Contains(all, name) })
+	if !t.NamesScopes() {
+		all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(api.GetAssignedScopes(), name) })
 	}
-	return slices.DeleteFunc(all, func(name string) bool { return slices.Contains(api.GetAssignedScopes(), name) })
+	if !t.GetLimited() {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(t.GetScopes()), func(name string) bool { // in the order in which they were named
+		_, found := slices.BinarySearch(all, name)
+		return !found
+	})
 }
+
+// NamesScopes reports whether somebody has chosen the scopes of the terms, which may be nil, instead of taking all of the API's.
+func (t *Terms) NamesScopes() bool { return t.GetLimited() && !t.GetUnnamed() }
 
 // ScopesBeyond returns the API's scopes that t is for, and other is not. Either may be nil.
 func (t *Terms) ScopesBeyond(api *API, other *Terms) []string {
@@ -53,5 +62,7 @@ func (t *Terms) With(api *API, more *Terms) *Terms {
 
 	sum.Limited = true
 	sum.Scopes = scopes
+	isAssigned := func(name string) bool { return slices.Contains(api.GetAssignedScopes(), name) }
+	sum.Unnamed = t.GetUnnamed() && !slices.ContainsFunc(scopes, isAssigned)
 	return sum
 }

@@ -71,6 +71,20 @@ func (v *View) RunningUsage(k plans.Key) (*RunningUsage, error) {
 	return rowAt(v, &RunningUsage{}, tableRunningUsage, k.Tenant, k.API, k.Caller, subscription.KeyType(k.Sandbox))
 }
 
+// CallersOf returns the sorted callers that have a usage of their own at an API. It reads from disk.
+func (v *View) CallersOf(api *API) (callers []string, err error) {
+	book, err := v.UsageBook(api.GetTenant(), api.GetName(), api.GetCreatedAt())
+	if err != nil {
+		return nil, err
+	}
+	prefix := storage.Key(tableRunningUsage, api.GetTenant(), book.RowName(api.GetName()))
+	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+		callers = append(callers, keyPart(key, 2))
+		return nil
+	})
+	return SortedIDs(callers), err
+}
+
 // RunningUsage returns the latest usage of a caller, which is empty if it has no row.
 func (b *Batch) RunningUsage(k plans.Key) *RunningUsage {
 	u := &RunningUsage{}

@@ -63,15 +63,13 @@ func (d *Decision) editTerms(api *state.API, terms *state.Terms) (*state.Terms, 
 	case all && d.Scopes != nil:
 		return nil, validation.Errorf("scopes", "give either scopes or all_scopes")
 	case all:
-		next.Limited = false
-		next.Scopes = nil
+		next = &state.Terms{SandboxOnly: next.GetSandboxOnly()}
 	case d.Scopes != nil:
 		scopes, err := ParseScopes(api, d.Scopes)
 		if err != nil {
 			return nil, err
 		}
-		next.Limited = true
-		next.Scopes = scopes
+		next = &state.Terms{SandboxOnly: next.GetSandboxOnly(), Limited: true, Scopes: scopes}
 	case d.AllScopes != nil:
 		return nil, validation.Errorf("scopes", "name those that the subscription gives, or set all_scopes")
 	}

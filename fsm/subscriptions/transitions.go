@@ -1,6 +1,8 @@
 package subscriptions
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -40,11 +42,43 @@ func NoteGrant(api *state.API, old, next *state.Subscription, actor string, now 
 	}
 }
 
+// ListGrant makes what an approver has granted a list of the API's present scopes, and takes from any list those that the API has
+// lost. client is the record of the holder, if that is one of our clients. It reports whether s has changed.
+func ListGrant(api *state.API, s *state.Subscription, client *state.Client) bool {
+	old := s.GetGranted()
+	followsAPI := !old.GetLimited() && !s.GetByApprover()
+	if old == nil || followsAPI || api.GetDeleting() {
+		return false
+	}
+
+	next := &state.Terms{SandboxOnly: old.GetSandboxOnly(), Limited: true, Scopes: old.ScopesAt(api), Unnamed: !old.NamesScopes()}
+	if next.GetUnnamed() {
+		all := api.SubscribableScopes()
+		isOfAPI := func(name string) bool { return slices.Contains(all, name) }
+		next.ByRegistration = old.GetByRegistration() || slices.ContainsFunc(client.GetScopes(), isOfAPI)
+	}
+	s.Granted = next
+	return !proto.Equal(old, next)
+}
+
+// GrantNewScopes gives s those scopes that the API has for its subscribers and earlier lacks, unless somebody has named its scopes.
+// earlier is the API before a change, or the version that it succeeds.
+func GrantNewScopes(earlier, api *state.API, s *state.Subscription) {
+	if !s.GetGranted().GetUnnamed() || len(api.GetScopesForSubscribers()) == 0 {
+		return
+	}
+
+	had := earlier.SubscribableScopes()
+	added := slices.DeleteFunc(slices.Clone(api.GetScopesForSubscribers()), func(name string) bool { return slices.Contains(had, name) })
+	s.Granted = proto.CloneOf(s.GetGranted())
+	s.Granted.Scopes = slices.Compact(slices.Sorted(slices.Values(append(added, s.GetGranted().GetScopes()...))))
+}
+
 // WithdrawChosenScopes turns the assigned_only scopes that a developer has chosen without an approver into a request. It reports
 // whether s had any.
 func WithdrawChosenScopes(api *state.API, s *state.Subscription) bool {
 	kept := withoutAssignedScopes(api, s.GetGranted())
-	if !s.RestsOnRule() || len(kept) == len(s.GetGranted().GetScopes()) {
+	if !s.RestsOnRule() || s.GetGranted().GetUnnamed() || len(kept) == len(s.GetGranted().GetScopes()) {
 		return false
 	}
 

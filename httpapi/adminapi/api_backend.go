@@ -74,13 +74,18 @@ func (b *apiBody) checkBackend(field, address string) error {
 	return nil
 }
 
-// warnOfBackends returns a warning if sandbox keys would be of no use at the gateways' reverse proxy.
+// ownSandboxURL returns the URL in the member sandbox_backend, or "" if it has none.
+func ownSandboxURL(member string) string {
+	return new(match.Backend{SandboxURL: member}).OwnSandboxURL()
+}
+
+// warnOfBackends returns a warning if sandbox keys would be of no use.
 func warnOfBackends(s *state.API) []string {
 	switch hasSandbox := s.GetSandboxBackend() != ""; {
 	case hasSandbox && !s.GetSandbox():
 		return []string{"sandbox_backend: the API takes no sandbox keys, so this gets no requests; set sandbox"}
-	case !hasSandbox && s.GetSandbox() && s.GetBackend() != "":
-		return []string{"sandbox: the gateways' reverse proxy refuses sandbox keys until you set sandbox_backend"}
+	case ownSandboxURL(s.GetSandboxBackend()) == "" && s.GetSandbox() && s.GetBackend() != "":
+		return []string{"sandbox: the gateways' reverse proxy refuses sandbox keys until you set sandbox_backend to a URL"}
 	}
 	return nil
 }
@@ -89,7 +94,7 @@ func (b *apiBody) checkBackendSettings() error {
 	if err := b.checkBackend("backend", b.Backend); err != nil {
 		return err
 	}
-	if err := b.checkBackend("sandbox_backend", b.SandboxBackend); err != nil {
+	if err := b.checkBackend("sandbox_backend", ownSandboxURL(b.SandboxBackend)); err != nil {
 		return err
 	}
 	if b.BackendTimeout < 0 || b.BackendTimeout > maxBackendTimeout {

@@ -95,7 +95,7 @@ type apiImport struct {
 func (a *api) apiImportEndpoint() endpoint {
 	return endpoint{
 		method: "POST", path: apiImportsPath, tenanted: true, idempotent: true, apiScope: true,
-		query: []string{discardDraftParam}, maxBody: maxAPIBody, timeout: time.Minute, serve: a.importAPI,
+		query: append([]string{discardDraftParam}, newScopesQuery...), maxBody: maxAPIBody, timeout: time.Minute, serve: a.importAPI,
 	}
 }
 
@@ -330,8 +330,15 @@ func (x *apiImport) planAPI() error {
 		return body.nameOperation(err)
 	}
 
+	if err := x.checkNewScopes(x.report.Name, &body); err != nil {
+		return err
+	}
+
 	record := body.toRecord(x.tenant, x.report.Name)
-	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper, HasCredential: body.hasCredential}
+	x.put = &command.PutAPI{
+		Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper, HasCredential: body.hasCredential,
+		GrantedScopes: body.newScopes.granted, WithheldScopes: body.newScopes.withheld,
+	}
 	x.report.Result = "created"
 	x.report.DryRun = x.in.DryRun
 	x.report.countOperations(body.Operations)
@@ -342,6 +349,7 @@ func (x *apiImport) planAPI() error {
 	}
 
 	if x.old != nil {
+		before.view = x.view
 		before.refs = x.old.GetKeyManagers()
 		before.lastImport = x.old.GetLastImport()
 		if x.report.Result = "updated"; proto.Equal(record, before.toRecord(x.tenant, x.report.Name)) {
@@ -352,7 +360,8 @@ func (x *apiImport) planAPI() error {
 	x.noteCopiedBackend(in.Stored.Settings["backend"], body.Backend)
 	x.noteWhatWaits(record)
 	record.CopiedFrom = x.old.GetCopiedFrom()
-	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record), x.warnOfRefusedBackends(record)) {
+	warnings := slices.Concat(x.warnings, warnOfAPI(record), warnOfComingVersion(x.view, record), x.warnOfRefusedBackends(record))
+	for _, warning := range warnings {
 		x.note(warning)
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 func (a *api) apiVersionEndpoint() endpoint {
 	return endpoint{
 		method: "POST", path: apisPath + "/{id}/versions", tenanted: true, idempotent: true, apiScope: true, maxBody: maxAPIBody,
-		serve: a.createAPIVersion,
+		query: newScopesQuery, serve: a.createAPIVersion,
 	}
 }
 
@@ -193,7 +193,7 @@ func warnOfLostTerms(v *state.View, next *state.API) (warnings []string) {
 	if earlier.GetSandbox() && !next.GetSandbox() {
 		warnings = append(warnings, fmt.Sprintf("sandbox: sandbox keys work only at %s, until this has a sandbox too", earlier.GetName()))
 	}
-	keepsSandbox := next.GetSandboxBackend() != "" && next.GetSandboxBackend() == earlier.GetSandboxBackend()
+	keepsSandbox := ownSandboxURL(next.GetSandboxBackend()) != "" && next.GetSandboxBackend() == earlier.GetSandboxBackend()
 	if keepsSandbox && next.GetBackend() != earlier.GetBackend() {
 		warnings = append(warnings, fmt.Sprintf("sandbox_backend: sandbox calls still go to the sandbox backend of %s; "+
 			"change it if this version has its own", earlier.GetName()))

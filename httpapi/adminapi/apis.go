@@ -64,6 +64,7 @@ type apiBody struct {
 	hasCredential bool                   // of a developer's write, see command.PutAPI; set during validation
 
 	documentation *state.APIDocumentation // set during validation; nil keeps the stored one
+	newScopes     newScopesAnswer         // set during validation
 
 }
 
@@ -93,7 +94,7 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var disables, dropsDocument, namesAddress bool
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
-		updateQuery: []string{discardDraftParam},
+		createQuery: newScopesQuery, updateQuery: append([]string{discardDraftParam}, newScopesQuery...),
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
 			dropsDocument = string(sent["openapi"]) == "null"
@@ -125,8 +126,8 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			if err := a.takeDocument(r, name, in); err != nil {
 				return err
 			}
-			if r.IsPost() {
-				return nil
+			if err := r.checkNewScopes(name, in); err != nil || r.IsPost() {
+				return err
 			}
 			return r.checkKeepsDraft(before, in.toRecord(r.tenant, name))
 		},
@@ -134,6 +135,7 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			return &command.PutAPI{
 				Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper, Disables: disables,
 				Documentation: in.Body.documentation, HasCredential: in.Body.hasCredential,
+				GrantedScopes: in.Body.newScopes.granted, WithheldScopes: in.Body.newScopes.withheld,
 			}
 		},
 		committed: func(a *api, r *request, name string) error { return a.followAPIWrite(r, name, before) },
@@ -306,6 +308,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	b.storeBackendSettings(s)
 	s.HidesCaller = !isTrue(b.PassIdentity, false)
 	b.storeCatalogueSettings(s)
+	s.ListsGrants = listsGrants(b.view)
 	s.Partners = b.Partners
 	s.OpenTo = b.openTo
 	s.DeprecatedAt = b.deprecatedAt

@@ -25,6 +25,7 @@ type collection[T any] struct {
 	key              string                                       // the JSON field that holds the name; "" means "name"
 	defaultKey       string                                       // the field of T that gives the name if key is missing; optional
 	deleteQuery      []string                                     // query parameters of DELETE
+	createQuery      []string                                     // query parameters of POST
 	updateQuery      []string                                     // query parameters of PUT and PATCH
 	maxBody          int                                          // of a write; see httpapi.Route.MaxBody
 	apiScope         bool                                         // oauth.ScopeAPIs is sufficient for listing
@@ -89,7 +90,7 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	with := func(serve func(*api, *request) error) func(*request) error {
 		return func(r *request) error { return serve(a, r) }
 	}
-	var createQuery []string
+	createQuery := g.createQuery
 	if g.issuers != nil {
 		createQuery = []string{ignoreBinParam}
 	}

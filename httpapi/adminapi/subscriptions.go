@@ -383,7 +383,7 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 		if stored == nil {
 			return conflictError("gone", "", "the subscription has been deleted in the meantime")
 		}
-		out.Warnings = a.Applications.PrepareSubscriber(ctx, r.view, stored)
+		out.Warnings = append(a.Applications.PrepareSubscriber(ctx, r.view, stored), applications.WarnOfPlainToken(r.view, stored)...)
 		out.SubscriptionInfo = new(applications.DescribeSubscription(r.view, stored))
 		r.Response.Header.Set(fasthttp.HeaderETag, entityTag(stored.GetGeneration()))
 	}

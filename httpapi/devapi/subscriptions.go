@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/apis/counts"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 )
@@ -49,7 +50,9 @@ func (a *api) getSubscription(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, applications.DescribeSubscription(r.view, s))
+	info := applications.DescribeSubscription(r.view, s)
+	info.Warnings = applications.WarnOfPlainToken(r.view, s)
+	return r.writeJSON(fasthttp.StatusOK, info)
 }
 
 func (a *api) getSubscriptionUsage(r *request) error {
@@ -105,6 +108,9 @@ func (a *api) subscribe(r *request) error {
 		a.awaitReceipt(r, result, start, deliveryTimeout)
 	}
 	info, status := applications.DescribeSubscription(r.view, s.Subscription), fasthttp.StatusOK
+	if after, err := a.View(r.ctx, state.Stale); err == nil { // it includes the write
+		info.Warnings = applications.WarnOfPlainToken(after, s.Subscription)
+	}
 	if s.IsNew {
 		status = fasthttp.StatusCreated
 		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(subscriptionsPath+"/"+info.ID))

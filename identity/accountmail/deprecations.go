@@ -61,6 +61,9 @@ func (s *Service) tellSubscribersOf(ctx context.Context, api *state.API) error {
 	if err != nil {
 		return err
 	}
+	if stored, _ := v.API(api.GetTenant(), api.GetName()); stored != nil { // it knows when it was created, and so its usage
+		api = stored
+	}
 	successor, err := v.NewestVersionOf(api, s.cfg.Now().Unix(), nil)
 	if err != nil {
 		return err
@@ -113,19 +116,19 @@ type reader struct {
 	knowsSuccessor bool // it is not hidden from her
 }
 
-// findSubscribedTeams returns the owners and team members of the applications that are subscribed to an API, each once. successor
-// may be nil. It reads all of the tenant's users.
+// findSubscribedTeams returns the owners and team members of the applications in listCallers, each once. successor may be nil.
+// It reads all of the tenant's users.
 func findSubscribedTeams(v *state.View, api, successor *state.API) (readers []reader, err error) {
 	tenant := api.GetTenant()
-	active, _, err := v.FindSubscriptions(tenant, api.GetName(), "", state.Query{Limit: math.MaxInt}, (*state.Subscription).IsActive)
+	callers, err := listCallers(v, api)
 	if err != nil {
 		return nil, err
 	}
 
 	// Both have owners and groups in the form of API.owner.
 	subscribed, movedOn := map[string]bool{}, map[string]bool{}
-	for _, s := range active {
-		sharedBy, id := subscription.ApplicationIn(s.GetHolder())
+	for _, holder := range callers {
+		sharedBy, id := subscription.ApplicationIn(holder)
 		if id == "" || sharedBy != "" {
 			continue
 		}
@@ -137,7 +140,7 @@ func findSubscribedTeams(v *state.View, api, successor *state.API) (readers []re
 			continue
 		}
 
-		onSuccessor := v.SubscriptionRule(tenant, successor.GetName(), s.GetHolder()) != nil
+		onSuccessor := v.SubscriptionRule(tenant, successor.GetName(), holder) != nil
 		for _, name := range asOwners(app.GetOwner(), app.GetGroups()) {
 			subscribed[name] = true
 			movedOn[name] = movedOn[name] || onSuccessor
@@ -161,6 +164,22 @@ func findSubscribedTeams(v *state.View, api, successor *state.API) (readers []re
 		query.After = next
 	}
 	return nil, nil
+}
+
+// listCallers returns the holders of an API's active subscriptions. At an open API it adds those who have asked for it or called it.
+func listCallers(v *state.View, api *state.API) (holders []string, err error) {
+	counts := func(s *state.Subscription) bool { return s.IsActive() || api.IsOpen() && s.IsWaiting() }
+	found, _, err := v.FindSubscriptions(api.GetTenant(), api.GetName(), "", state.Query{Limit: math.MaxInt}, counts)
+	for _, s := range found {
+		holders = append(holders, s.GetHolder())
+	}
+	if err != nil || !api.IsOpen() {
+		return holders, err
+	}
+
+	called, err := v.CallersOf(api)
+	isBlocked := func(holder string) bool { return v.SubscriptionRule(api.GetTenant(), api.GetName(), holder).IsBlock() }
+	return state.SortedIDs(append(holders, slices.DeleteFunc(called, isBlocked)...)), err
 }
 
 func asOwners(user string, groups []string) []string {

@@ -20,7 +20,7 @@ type TokenSource struct {
 // Backend says where the backend of an API is, and what it learns besides the caller's identity.
 type Backend struct {
 	URL        string `json:"url,omitempty"`
-	SandboxURL string `json:"sandbox_url,omitempty"` // for sandbox keys
+	SandboxURL string `json:"sandbox_url,omitempty"` // for sandbox keys; may be SandboxByProxy
 
 	KeepHost       bool  `json:"keep_host,omitempty"` // it gets the caller's Host instead of its own
 	TimeoutSeconds int64 `json:"timeout,omitempty"`   // see Timeout
@@ -37,6 +37,18 @@ type Backend struct {
 	HidesCaller bool `json:"hides_caller,omitempty"`
 
 	HasDeveloper bool `json:"has_developer,omitempty"` // an API developer decides which of its paths can be called
+}
+
+// SandboxByProxy stands in place of a sandbox's URL if another proxy in front of the API, or its backend, tells sandbox calls from
+// production by their key type. To a gateway that does not know it, it is no usable backend.
+const SandboxByProxy = "proxy"
+
+// OwnSandboxURL returns where the gateway's own proxy sends sandbox calls, or "".
+func (b *Backend) OwnSandboxURL() string {
+	if b.SandboxURL == SandboxByProxy {
+		return ""
+	}
+	return b.SandboxURL
 }
 
 // DefaultTimeout is as long as the libraries for models wait. An MCP server may send its headers only with a tool's result.

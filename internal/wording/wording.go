@@ -17,7 +17,9 @@ import (
 var option = regexp.MustCompile(`\bthe option ([a-z_]+)`)
 
 // switches are the options that the API takes as query parameters.
-var switches = []string{"force", "confirm_lockout", "discard_draft", "cut_off_accounts", "foreign", "exact", "dry_run"}
+var switches = []string{
+	"force", "confirm_lockout", "discard_draft", "cut_off_accounts", "foreign", "exact", "dry_run", "grant_new_scopes", "withhold_new_scopes",
+}
 
 // ForAPI returns text with query parameters in place of the options. The others are fields of the request.
 func ForAPI(text string) string {

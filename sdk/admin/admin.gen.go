@@ -136,7 +136,7 @@ type API struct {
 	// Sandbox Whether the API takes sandbox keys
 	Sandbox *bool `json:"sandbox,omitzero"`
 
-	// SandboxBackend Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them
+	// SandboxBackend Like `backend`, for sandbox keys. Or `proxy`, if another proxy or the backend behind it tells them from production by their key type. Without it, gateways refuse them
 	SandboxBackend string `json:"sandbox_backend,omitzero"`
 
 	// Scopes Only for an MCP server. Every request needs all of these scopes
@@ -280,7 +280,7 @@ type APIImport struct {
 	PublicDocs *bool `json:"public_docs,omitzero"`
 	Sandbox    *bool `json:"sandbox,omitzero"`
 
-	// SandboxBackend Like `backend`, for sandbox keys
+	// SandboxBackend Like `backend`, for sandbox keys, or `proxy`
 	SandboxBackend string `json:"sandbox_backend,omitzero"`
 
 	// Schemes The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null
@@ -508,7 +508,7 @@ type APIMembers struct {
 	// Sandbox Whether the API takes sandbox keys
 	Sandbox *bool `json:"sandbox,omitzero"`
 
-	// SandboxBackend Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them
+	// SandboxBackend Like `backend`, for sandbox keys. Or `proxy`, if another proxy or the backend behind it tells them from production by their key type. Without it, gateways refuse them
 	SandboxBackend string `json:"sandbox_backend,omitzero"`
 
 	// Scopes Only for an MCP server. Every request needs all of these scopes
@@ -4085,10 +4085,16 @@ type Problem struct {
 		Kind string `json:"kind"`
 		Name string `json:"name"`
 	} `json:"missing,omitzero"`
+
+	// Operation With `new_scopes`: one that subscribers lose without them
+	Operation string `json:"operation,omitzero"`
 	RequestID string `json:"request_id"`
 
 	// RetryAfter Seconds to wait before a retry, as requested by the key manager
 	RetryAfter *int `json:"retry_after,omitzero"`
+
+	// Scopes With `new_scopes`: their names
+	Scopes string `json:"scopes,omitzero"`
 
 	// Settings With `discards_draft`: what the draft changes
 	Settings string `json:"settings,omitzero"`
@@ -5007,7 +5013,7 @@ type SubscriberUsage struct {
 
 // Subscription Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
 type Subscription struct {
-	// AllScopes True if it has all that are not `assigned_only`, also later ones. For a client without an application, it then limits nothing
+	// AllScopes True if nobody has named its scopes, and it has all of the API's that are not `assigned_only`. An approved one gets a later scope only by `grant_new_scopes`
 	AllScopes     bool   `json:"all_scopes"`
 	API           string `json:"api"`
 	APIDeprecated *bool  `json:"api_deprecated,omitzero"`
@@ -5057,7 +5063,7 @@ type Subscription struct {
 	// Message Of the last request
 	Message string `json:"message,omitzero"`
 
-	// MissingScopes It is active and for these scopes, but its holder cannot get them. With `all_scopes`, they are not in `scopes`
+	// MissingScopes It is active and for these scopes, but its holder cannot get them. They are in `scopes` only if somebody has named them
 	MissingScopes []struct {
 		// Detail The reason in English, and what to do
 		Detail string `json:"detail"`
@@ -5096,7 +5102,7 @@ type Subscription struct {
 	State     string `json:"state"`
 	UpdatedAt int64  `json:"updated_at"`
 
-	// Warnings After an approval: the keys at other servers that are not ready for the API
+	// Warnings Not in lists. What to ask for if a plain token is not for the API, and after an approval the keys at other servers that are not ready for it
 	Warnings []string `json:"warnings,omitzero"`
 }
 
@@ -5114,7 +5120,7 @@ type SubscriptionApproval struct {
 
 // SubscriptionDecision defines model for SubscriptionDecision.
 type SubscriptionDecision struct {
-	// AllScopes Instead of `scopes`: all that are not `assigned_only`, also later ones
+	// AllScopes Instead of `scopes`: all that the API has now and are not `assigned_only`
 	AllScopes *bool `json:"all_scopes,omitzero"`
 
 	// KeyType `PRODUCTION` covers sandbox keys too
@@ -5141,7 +5147,7 @@ type SubscriptionList struct {
 
 // SubscriptionMembers defines model for SubscriptionMembers.
 type SubscriptionMembers struct {
-	// AllScopes Instead of `scopes`: all that are not `assigned_only`, also later ones
+	// AllScopes Instead of `scopes`: all that the API has now and are not `assigned_only`
 	AllScopes *bool `json:"all_scopes,omitzero"`
 
 	// API Required

@@ -51,6 +51,9 @@ type Config struct {
 	// ContextRemoved means that the proxy strips the API's context path from the URL. Otherwise, a URL
 	// outside the context path matches none of the API's operations.
 	ContextRemoved bool
+	// Sandbox says that the program is a sandbox, or tells sandbox calls from production by Identity.KeyType. Without it, a sandbox
+	// key is refused, except at an API whose sandbox_backend is "proxy".
+	Sandbox bool
 	// TrustMCPHeaders is for MCP servers that check each call themselves. Without it, a POST whose body the
 	// gateway does not see needs the scopes of all rules, unless it has the headers of MCP 2026-07-28 or later.
 	TrustMCPHeaders bool
@@ -109,6 +112,7 @@ func (c Config) toCore() core.Config {
 		CacheFile:           c.CacheFile,
 		Audience:            c.Audience,
 		ContextRemoved:      c.ContextRemoved,
+		RefusesSandbox:      !c.Sandbox,
 		TrustMCPHeaders:     c.TrustMCPHeaders,
 		APIKeyHeaders:       c.APIKeyHeaders,
 		BackendKeys:         c.BackendKeys,

@@ -26,6 +26,10 @@ func TestEverySettingReachesTheGateway(t *testing.T) {
 			value.SetInt(1)
 		}
 
+		assert.Equal(t, field.Name != "Sandbox", cfg.toCore().RefusesSandbox, field.Name)
+		if field.Name == "Sandbox" { // the core has its opposite
+			continue
+		}
 		assert.False(t, reflect.ValueOf(cfg.toCore()).FieldByName(field.Name).IsZero(), field.Name)
 	}
 }

@@ -75,7 +75,7 @@ const (
 	UsersOnly           = core.UsersOnly           // the token does not show that it stands for a user
 	NotSubscribed       = core.NotSubscribed       // no active subscription covers the caller
 	SubscriptionBlocked = core.SubscriptionBlocked // the caller's subscription is blocked
-	NoSandbox           = core.NoSandbox           // it has no sandbox, and the key is a sandbox key
+	NoSandbox           = core.NoSandbox           // the key is a sandbox key; see Config.Sandbox
 )
 
 // The reasons for which a caller's plan has no room. Their status is 429.

@@ -8,7 +8,7 @@ export interface VerifiedToken {
   payload: Record<string, any>
 }
 
-export type Reason = 'stale' | 'untrusted' | 'malformed' | 'expired' | 'revoked' | 'bound' | 'invalid'
+export type Reason = 'stale' | 'untrusted' | 'malformed' | 'expired' | 'revoked' | 'bound' | 'sandbox' | 'invalid'
 
 /** Says why a token must not be accepted. Its message is safe to send to the client. */
 export class TokenRefusedError extends Error {
@@ -29,6 +29,8 @@ export interface FollowerOptions {
   boundMs?: number
   /** For how long a connection that you do not `watch` outlives its check, or Infinity. Receipts wait that long. */
   lingerMs?: number
+  /** This service is a sandbox, or tells test calls from real ones by the claim `key_type`. Otherwise a sandbox key's token is refused. */
+  sandbox?: boolean
   /** TLS settings for the nodes, such as `ca`. */
   tls?: SecureContextOptions
   /** Gets each new problem with a node. Defaults to console.warn. */

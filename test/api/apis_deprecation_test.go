@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"slices"
 	"testing"
 	"time"
 
@@ -273,6 +274,34 @@ func TestFilesBringTheSubscribersOfADeprecatedAPIButAddNone(t *testing.T) {
 	late := apply(files + subscriber("Late"))
 	assert.Equal(t, 2, late.code)
 	assert.Contains(t, late.err, "takes no new subscribers")
+}
+
+func TestWhoeverCallsAnOpenAPIIsToldOfItsEnd(t *testing.T) {
+	testsuite.Join(t, "mail")
+	t.Parallel()
+	s := newSignUpFixture(t, `{"grant_types":["password","client_credentials"]}`)
+	gateway := s.runGateway(nil)["listen"]
+	s.create("apis", object{"name": "shop", "subscription": "open"})
+	ann, tom := s.signInAsDeveloper("ann", object{"email": "ann@example.com"}), s.signInAsDeveloper("tom", object{"email": "tom@example.com"})
+	calling, idle := ann.createApp("Shop"), tom.createApp("Idle")
+	key := ann.As(keyAuth(ann.expectJSON(201, "POST", calling+"/keys", object{"key_type": "PRODUCTION"})))
+	s.awaitTenantReceipt()
+	gateway.As("Bearer "+key.askOwnToken()).Expect(200, "GET", "/validate?api=shop", nil)
+	testwait.Until(t, "the call is in the log", func() bool {
+		s.clock.putForward(time.Second)
+		api, _ := s.node.LocalView().API("default", "shop")
+		callers, _ := s.node.LocalView().CallersOf(api)
+		return slices.Contains(callers, "app/"+path.Base(calling))
+	})
+	assert.Empty(t, ann.Await(200, "GET", calling+"/open-api-usage", nil).JSON["items"], "there is nothing to tell yet")
+
+	s.Await(200, "PATCH", deprecatedAPI, object{"deprecated": true, "sunset_at": farSunset})
+	assert.Contains(t, s.smtp.Next(t, "ann@example.com").Subject, "ends on 2100-01-01")
+	s.expectNoMail("tom@example.com")
+	items, _ := ann.Await(200, "GET", calling+"/open-api-usage", nil).JSON["items"].([]any)
+	require.Len(t, items, 1)
+	assert.Subset(t, items[0], object{"api": "shop", "api_deprecated": true, "api_sunset_at": float64(farSunset)})
+	assert.Empty(t, tom.Await(200, "GET", idle+"/open-api-usage", nil).JSON["items"])
 }
 
 func TestTheTeamsOfSubscribersGetAMailAboutADeprecation(t *testing.T) {

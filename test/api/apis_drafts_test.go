@@ -401,7 +401,7 @@ func TestAnAdministratorsChangeReachesTheKeysAtAnotherServer(t *testing.T) {
 	f.approve(pia)
 	_, key := f.createKey()
 
-	f.Expect(200, "PATCH", draftedAPI, object{"operations": ordersAPI("read", "write")["operations"]})
+	f.Expect(200, "PATCH", draftedAPI+grantsScopes, object{"operations": ordersAPI("read", "write")["operations"]})
 	assert.Equal(t, "read write", f.registered(key, "scope"))
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -233,17 +234,23 @@ func TestAPlainRequestBeyondItsLimits(t *testing.T) {
 		if i == 15 {
 			assert.Len(t, jwtClaims(t, ownToken(job, ""))["aud"], 16)
 			changes := b.tryWrite("POST", "/admin/v1/subscriptions", object{"api": name, "client_id": "job", "state": "active"})
-			assert.Equal(t, 15, changes.Loses.Count)
+			assert.Zero(t, changes.Loses.Count)
 		}
-		b.subscribe(name, object{"client_id": "job"})
+		b.clock.putForward(time.Second)
+		granted := b.create("subscriptions", object{"api": name, "client_id": "job"})
+		assert.Equal(t, i == 15, strings.Contains(fmt.Sprint(granted["warnings"]), "add audience=urn:15"), granted)
 	}
 
-	job.expectAudience(b.issuer)
-	call := core.Request{Token: ownToken(job, ""), API: "api-3", URL: "/"}
+	call := core.Request{Token: ownToken(job, ""), URL: "/"}
+	for i := range 15 { // api-15 sorts before most of them
+		call.API = fmt.Sprint("api-", i)
+		b.awaitReason("", call)
+	}
+	call.API = "api-15"
 	b.awaitReason(core.WrongAudience, call)
 	_, err := b.g.Validate(t.Context(), call)
-	require.ErrorContains(t, err, "adding audience=urn:3 to the token request")
-	job.expectAudience("urn:3", "audience", "urn:3")
+	require.ErrorContains(t, err, "adding audience=urn:15 to the token request")
+	job.expectAudience("urn:15", "audience", "urn:15")
 
 	var scopes []string
 	for i := range 300 {
@@ -255,6 +262,52 @@ func TestAPlainRequestBeyondItsLimits(t *testing.T) {
 	assert.Equal(t, "invalid_scope", refusal.Field("error"))
 	assert.Contains(t, refusal.Body, "name those that it needs")
 	assert.Empty(t, b.explainCall(ownToken(job, "s299"), "wide", "/s299"))
+}
+
+func TestAFullTokenWithScopesKeepsItsOldestSubscriptions(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	app := s.createApp("Shop")
+	key := s.createSubscriberKey(app)
+
+	var passed []string
+	for i := range 20 {
+		name := fmt.Sprint("api-", 99-i)
+		s.createAPIWithScopes(object{"name": name, "audience": "urn:" + name}, name)
+		s.clock.putForward(time.Second)
+		s.subscribe(name, object{"application": path.Base(app)})
+
+		token := ownToken(key, "")
+		for _, earlier := range passed {
+			require.Empty(t, s.explainCall(token, earlier, "/"+earlier), "at %s, after %s", earlier, name)
+		}
+		if s.explainCall(token, name, "/"+name) == "" {
+			passed = append(passed, name)
+		}
+	}
+	assert.Len(t, passed, 15)
+}
+
+func TestAGrantThatAPlainTokenLeavesOutSaysWhatToAskFor(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, name := range []string{"orders", "stock"} {
+		s.createAPIWithScopes(object{"name": name, "audience": "urn:" + name, "subscription": "self_service"}, "read", "write")
+	}
+	job, dev := s.createMachine("job", object{"scope": ""}), s.createDeveloper()
+	assert.NotContains(t, s.create("subscriptions", object{"api": "orders", "client_id": "job"}), "warnings")
+
+	narrow := s.create("subscriptions", object{"api": "stock", "client_id": "job", "scopes": []string{"read"}})
+	assert.Contains(t, fmt.Sprint(narrow["warnings"]), "add audience=urn:stock")
+	assert.Empty(t, s.explainCall(ownToken(job, ""), "orders", "/write"))
+	named := job.Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "audience", "urn:stock"))
+	assert.Empty(t, s.explainCall(named.Field("access_token"), "stock", "/read"))
+
+	app := path.Base(dev.createApp("Shop"))
+	dev.Await(201, "POST", subscriptions, object{"api": "orders", "application": app})
+	asked := dev.Await(201, "POST", subscriptions, object{"api": "stock", "application": app, "scopes": []string{"read"}})
+	assert.Contains(t, asked.Body, "add audience=urn:stock")
+	assert.Contains(t, dev.Await(200, "GET", subscriptions+"/"+asked.Field("id"), nil).Body, "add audience=urn:stock")
 }
 
 func TestAskingForAnOpenAPIBringsItsAudience(t *testing.T) {

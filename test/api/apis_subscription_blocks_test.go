@@ -357,7 +357,8 @@ func TestAnAPIDeveloperOpensNoScopeOfAnother(t *testing.T) {
 	s.createMachine("bank", object{"scope": "pay"})
 	s.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)
 	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "notes"})
-	ann.Expect(403, "POST", "/admin/v1/scopes", object{"name": "pay", "api": "notes"})
+	ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": "pay", "api": "notes"})
+	assert.Empty(t, s.Expect(200, "GET", "/admin/v1/clients/bank", nil).Field("scope"), "hers is not the one that it had")
 
 	ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": "hers", "api": "notes"})
 	s.patch("clients/bank", 200, `{"scope":"hers"}`)

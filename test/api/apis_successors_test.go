@@ -19,7 +19,7 @@ func (f *sunsetFixture) addVersion(of, name string, more ...object) {
 	for _, members := range more {
 		maps.Copy(body, members)
 	}
-	f.Await(201, "POST", "/admin/v1/apis/"+of+"/versions", body)
+	f.Await(201, "POST", "/admin/v1/apis/"+of+"/versions"+grantsScopes, body)
 }
 
 // askWithKey returns the answer of the gateway's proxy, once that has every change.
@@ -71,7 +71,7 @@ func TestAPIKeyHasAllScopesOfItsSubscription(t *testing.T) {
 	for i := range count {
 		fmt.Fprintf(&document, `,"/%d":{"get":{"security":[{"o":["shop:%04[1]d"]}]}}`, i)
 	}
-	f.Await(200, "POST", "/admin/v1/api-imports", object{"name": "shop", "document": document.String() + "}}"})
+	f.Await(200, "POST", apiImports+grantsScopes, object{"name": "shop", "document": document.String() + "}}"})
 	f.awaitTenantReceipt()
 
 	for _, i := range []int{0, count - 1} {
@@ -167,7 +167,7 @@ func TestDeprecateListsWhoCannotMove(t *testing.T) {
 
 	f.create("roles", object{"name": "buyer"})
 	f.create("scopes", object{"name": "buy", "roles": []string{"buyer"}})
-	f.Await(200, "PATCH", "/admin/v1/apis/shop-v2", object{"operations": []object{{"path": "/*", "scopes": []string{"buy"}}}})
+	f.Await(200, "PATCH", "/admin/v1/apis/shop-v2"+grantsScopes, object{"operations": []object{{"path": "/*", "scopes": []string{"buy"}}}})
 	assert.Contains(t, deprecate(), `client "job" cannot move from "shop" to "shop-v2": it may not call`)
 }
 

@@ -181,6 +181,7 @@ func TestANewVersionPreparesItsSubscribersKeysAtAnotherServer(t *testing.T) {
 	f.approve(&f.Client)
 	_, key := f.createKey()
 
-	f.Expect(201, "POST", draftedAPI+"/versions", object{"name": "v2", "context": "/v2", "operations": ordersAPI("write")["operations"]})
+	f.Expect(201, "POST", draftedAPI+"/versions"+grantsScopes,
+		object{"name": "v2", "context": "/v2", "operations": ordersAPI("write")["operations"]})
 	assert.Equal(t, "read write", f.registered(key, "scope"))
 }

@@ -145,6 +145,9 @@ func (f *lossFixture) change(scene lossScene, target, field string, value any) (
 	if all, ok := value.(together); ok {
 		patch = object(all)
 	}
+	if strings.HasPrefix(target, "/admin/v1/apis/") {
+		target += grantsScopes
+	}
 	changes := f.tryWrite("PATCH", target, patch)
 	listed = map[string]bool{}
 	for _, e := range changes.Loses.Items {

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
+	"path"
 	"path/filepath"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 
 	"github.com/keyraft/keyraft/gatewayserver"
 	"github.com/keyraft/keyraft/internal/gateway/core"
+	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
 func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
@@ -67,4 +69,65 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 
 	expectChallenge(t, "no backend for the sandbox", with("sandbox").Send("GET", "/stock/5", nil), 403, "no_sandbox")
 	expectChallenge(t, "production below the sandbox", with("sandbox").Send("GET", "/orders/live/5", nil), 403, "ambiguous_path")
+}
+
+func TestBehindAnotherProxyASandboxKeyNeedsAProxyThatRoutesIt(t *testing.T) {
+	t.Parallel()
+	f := newSunsetFixture(t)
+	f.change(object{"sandbox": true})
+	app := f.createApp("Trial")
+	f.subscribe("shop", object{"application": path.Base(app), "key_type": "SANDBOX"})
+	key := f.As(keyAuth(f.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))))
+	credentials := []string{key.askOwnToken(), f.Await(201, "POST", app+"/api-keys", object{"key_type": "SANDBOX"}).Field("key")}
+
+	expect := func(sandboxBackend string, ownProxy, others int) {
+		t.Helper()
+		f.change(object{"sandbox_backend": sandboxBackend})
+		for _, credential := range credentials {
+			for where, got := range f.askEverywhere("/shop/1", "Authorization", "Bearer "+credential) {
+				want := others
+				if where == "proxy" {
+					want = ownProxy
+				}
+				require.Equal(t, want/100, got.Status/100, "%s with the sandbox backend %q: %s", where, sandboxBackend, got.Body)
+				if want == 403 {
+					assert.Equal(t, "no_sandbox", got.Header.Get("X-Keyraft-Reason"), where)
+				}
+			}
+		}
+		f.eachCall(func(what string, got Response) { assert.Less(t, got.Status, 300, what) })
+	}
+	expect("", 403, 403)
+	expect(f.Await(200, "GET", deprecatedAPI, nil).Field("backend")+"/sandbox", 200, 403)
+	expect("proxy", 403, 200)
+}
+
+func TestThePublicPackageTakesASandboxKeyOnlyWhereThatIsMeant(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"sandbox": true})
+	app := b.createApp("Shop")
+	tokenOf := func(keyType string) gateway.Request {
+		key := b.As(keyAuth(b.expectJSON(201, "POST", app+"/keys", keyRequest("resident", keyType))))
+		return gateway.Request{Token: key.getLedgerToken(), API: "ledger"}
+	}
+	live, trial := tokenOf("PRODUCTION"), tokenOf("SANDBOX")
+	reasonAt := func(g *gateway.Gateway, r gateway.Request) gateway.Reason {
+		_, err := g.Validate(t.Context(), r)
+		_, errCheck := g.Check(t.Context(), r)
+		assert.Equal(t, gateway.ReasonOf(err), gateway.ReasonOf(errCheck))
+		if err == nil {
+			return ""
+		}
+		return gateway.ReasonOf(err)
+	}
+
+	production := b.startSDKWith(gateway.Config{Instance: "production", Audience: []string{ledger}})
+	assert.Empty(t, reasonAt(production, live))
+	assert.Equal(t, gateway.NoSandbox, reasonAt(production, trial))
+	assert.Equal(t, gateway.NoSandbox, reasonAt(production, gateway.Request{Token: trial.Token}), "without an API")
+	assert.Empty(t, reasonAt(b.startSDKWith(gateway.Config{Instance: "sandbox", Sandbox: true}), trial))
+
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"sandbox_backend": "proxy"})
+	assert.Empty(t, reasonAt(b.startSDK(), trial))
 }

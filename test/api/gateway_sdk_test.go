@@ -16,12 +16,14 @@ import (
 
 // startSDK runs a gateway of the public package, and waits until it has all changes so far.
 func (b *gatewayFixture) startSDK() *gateway.Gateway {
+	return b.startSDKWith(gateway.Config{Instance: "embedded"})
+}
+
+func (b *gatewayFixture) startSDKWith(cfg gateway.Config) *gateway.Gateway {
 	b.t.Helper()
-	g, err := gateway.New(gateway.Config{
-		Nodes:      []string{b.node.URL},
-		Credential: func(context.Context) (string, error) { return b.credential, nil },
-		Instance:   "embedded",
-	})
+	cfg.Nodes = []string{b.node.URL}
+	cfg.Credential = func(context.Context) (string, error) { return b.credential, nil }
+	g, err := gateway.New(cfg)
 	require.NoError(b.t, err)
 	assert.Negative(b.t, g.Status().HeadAge)
 

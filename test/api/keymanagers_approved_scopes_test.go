@@ -143,7 +143,7 @@ func TestADevelopersAPIReachesAnotherServerOnlyAsConfirmed(t *testing.T) {
 	require.Nil(t, f.registered(key, "scope"), "an administrator's edit is no confirmation")
 
 	seen := f.Expect(200, "GET", ordersConfirmation, nil).Header.Get("ETag")
-	pia.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"operations": ordersAPI("read", "write")["operations"]})
+	pia.Expect(200, "PATCH", "/admin/v1/apis/orders"+grantsScopes, object{"operations": ordersAPI("read", "write")["operations"]})
 	f.Expect(412, "POST", ordersConfirmation, nil, "If-Match", seen)
 	assert.Equal(t, []any{"corp"}, f.Expect(200, "POST", ordersConfirmation, nil).JSON["confirmed_for"])
 	assert.Equal(t, "read write", f.registered(key, "scope"), "the confirmation prepares the subscribers")

@@ -39,6 +39,11 @@ func TestGuideApacheOpenIDC(t *testing.T) {
 		v.submit(t, v.open(t, g.node.URL+"/oauth2/logout"), url.Values{})
 		testwait.Until(t, "Apache asks for a new login", func() bool { return isLoginPage(v.open(t, site+"/app/")) })
 	})
+	g.check("sandbox key refused", func(t *testing.T) {
+		g.runScript(`keyraft api create orders --subscription open --sandbox --operation "* /*=read" --create-missing --yes`)
+		assert.Equal(t, http.StatusOK, send(t, "GET", site+"/api/orders", g.issueByKey("PRODUCTION", "--scope read")).status)
+		assert.Equal(t, http.StatusUnauthorized, send(t, "GET", site+"/api/orders", g.issueByKey("SANDBOX", "--scope read")).status)
+	})
 	g.checkTokens(tokenChecks{
 		clientID: "shop",
 		issue: func() string {

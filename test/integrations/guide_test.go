@@ -323,6 +323,15 @@ type tokenChecks struct {
 	lingers bool
 }
 
+// issueByKey returns a token of a new application's key of this type. flags are those of the token request.
+func (g *guide) issueByKey(keyType, flags string) string {
+	g.t.Helper()
+	return g.runScript(fmt.Sprintf(`APP=$(keyraft application create %[1]s -o json | jq -r .id)
+		keyraft application key create $APP --key-type %[1]s --grant client_credentials -o json > key.json
+		jq -r .consumer_secret key.json > key.secret
+		keyraft token issue --client-id $(jq -r .consumer_key key.json) --client-secret-file key.secret %[2]s`, keyType, flags))
+}
+
 // checkTokens checks a program with a valid, a forged, a revoked and an expired token. It shortens the token
 // lifetime of the client, so call it last.
 func (g *guide) checkTokens(c tokenChecks) {

@@ -70,8 +70,15 @@ func TestGuideFastMCP(t *testing.T) {
 		require.Equal(t, "tea", client.call("list_orders"))
 		client.expectLoginAfterRevocation()
 	})
-	g.check("server introspects", func(*testing.T) {
+	g.check("server introspects", func(t *testing.T) {
 		g.start("Check tokens in the server", 8080)
+		address := "http://" + g.addr(8080) + "/mcp"
+		g.runScript("keyraft api update $(keyraft api list -o json | jq -r '.items[0].name') --sandbox --yes")
+		for keyType, isRefused := range map[string]bool{"PRODUCTION": false, "SANDBOX": true} {
+			token := g.issueByKey(keyType, "--scope orders:read --resource "+address)
+			assert.Equal(t, isRefused, send(t, "POST", address, token).status == http.StatusUnauthorized, keyType)
+		}
+
 		client := g.startMCPClient("Sign in as a person")
 		client.expectRenewal("refresh_token")
 		client.expectLoginAfterRevocation()

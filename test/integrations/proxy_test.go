@@ -162,6 +162,7 @@ func (p *proxyGuide) checkProxy() {
 	p.checkDPoP()
 	p.checkPlans()
 	p.checkDeprecation()
+	p.checkSandbox()
 	p.checkOutage()
 	p.checkTokens(tokenChecks{
 		clientID: "shop",
@@ -173,6 +174,29 @@ func (p *proxyGuide) checkProxy() {
 			}
 			return accepted
 		},
+	})
+}
+
+// checkSandbox checks that a sandbox key passes only once the API says that the proxy routes it, and that no key gets the scope admin.
+func (p *proxyGuide) checkSandbox() {
+	p.runScript("keyraft api update orders --sandbox --yes")
+	defer p.runScript(`keyraft api update orders --sandbox=false --sandbox-backend "" --yes`)
+	token := p.issueByKey("SANDBOX", "--scope read")
+	await := func(t *testing.T, base string, isExpected func(response) bool) {
+		testwait.Within(t, patience, "the gateway knows the change", func() bool { return isExpected(send(t, "GET", base+"/orders/5", token)) })
+	}
+
+	p.checkFronts("sandbox key refused", func(t *testing.T, base string) {
+		await(t, base, func(r response) bool { return strings.Contains(r.header.Get("WWW-Authenticate"), "keeps a sandbox key from production") })
+		assertRefused(t, send(t, "GET", base+"/orders/5", token), http.StatusForbidden, "sandbox_backend")
+	})
+	p.runScript("keyraft api update orders --sandbox-backend proxy --yes")
+	p.checkFronts("sandbox key passed to a proxy that routes it", func(t *testing.T, base string) {
+		await(t, base, func(r response) bool { return r.status == http.StatusOK })
+	})
+	p.check("admin is assigned only", func(t *testing.T) {
+		_, err := p.tryScript("keyraft token issue --client-id $(jq -r .consumer_key key.json) --client-secret-file key.secret --scope admin")
+		assert.Error(t, err)
 	})
 }
 

@@ -20,8 +20,8 @@ actions:
   - description: An undeletion seldom needs it. A caller sets it in Request.Query.
     target: $.paths.*.*.parameters[?match(@['$ref'], '.*/BinEntry')]
     remove: true
-  - description: A caller sets this one in Request.Query too, so that the methods keep their signatures.
-    target: $.paths.*.*.parameters[?match(@['$ref'], '.*/DiscardDraft')]
+  - description: A caller sets these in Request.Query too, so that the methods keep their signatures.
+    target: $.paths.*.*.parameters[?match(@['$ref'], '.*/(DiscardDraft|GrantNewScopes|WithholdNewScopes|AskNewScopes)')]
     remove: true
   - target: $.paths.*.*.responses[?match(@['$ref'], '.*/AccessChanged')]
     remove: true

@@ -112,6 +112,12 @@ func (g *Gateway) checkInto(ctx context.Context, r *Request, c *Call) (*entry, e
 		c.account = g.findAccount(e, r)
 		c.at = g.cfg.Clock.Now()
 	}
+	if e.caller.IsSandbox {
+		if refusal := c.refuseSandbox(); refusal != nil {
+			*c = Call{}
+			return nil, refusal
+		}
+	}
 	if e.identity.Principal == PrincipalAPIKey {
 		g.keyUsage.note(usedKey{e.identity.Tenant, e.identity.ClientID}, c.at)
 	}
@@ -178,8 +184,10 @@ func (a *account) open(table *match.Table, api *match.API, e *entry) {
 	if e.identity.Anonymous {
 		return
 	}
-	if a.key.Caller = table.FindSubscriber(api, &e.caller); a.key.Caller == "" && len(api.Plans.Offered) > 0 {
-		holder, isApplication := e.caller.Holder()
+
+	// An application is known by name even without a plan, so that its team can be told of the API's end.
+	holder, isApplication := e.caller.Holder()
+	if a.key.Caller = table.FindSubscriber(api, &e.caller); a.key.Caller == "" && (isApplication || len(api.Plans.Offered) > 0) {
 		if !isApplication && (holder == "" || e.isUser()) {
 			holder = plans.UserPrefix + hashName(e.nameUser())
 		}

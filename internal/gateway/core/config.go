@@ -79,6 +79,8 @@ type Config struct {
 	// ContextRemoved means that the proxy strips the API's context path from the URL. Otherwise, a URL
 	// outside the context path matches none of the API's operations.
 	ContextRemoved bool
+	// RefusesSandbox makes Validate and Check apply Call.CheckSandbox.
+	RefusesSandbox bool
 	// TrustMCPHeaders is for MCP servers that check each call themselves. Without it, a POST whose body the
 	// gateway does not see needs the scopes of all rules, unless it has the headers of MCP 2026-07-28 or later.
 	TrustMCPHeaders bool

@@ -74,7 +74,7 @@ func (r *Router) buildRouting() *routing {
 	tenant, _ := r.g.resolveTenant(keys, "")
 	names := slices.AppendSeq(slices.Collect(maps.Keys(r.backends.Production)), maps.Keys(r.backends.Sandbox))
 	for api := range keys.table.EachAPI {
-		if api.Tenant == tenant && api.Backend.URL+api.Backend.SandboxURL != "" {
+		if api.Tenant == tenant && api.Backend.URL+api.Backend.OwnSandboxURL() != "" {
 			names = append(names, api.Name)
 		}
 	}
@@ -124,7 +124,7 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 	}
 
 	production := match.Mount{API: api, Backend: choose(backends.Production[name], recorded.URL)}
-	sandbox := match.Mount{API: api, Backend: choose(backends.Sandbox[name], recorded.SandboxURL), IsSandbox: true}
+	sandbox := match.Mount{API: api, Backend: choose(backends.Sandbox[name], recorded.OwnSandboxURL()), IsSandbox: true}
 	production.Standby = sandbox.Backend
 	sandbox.Standby = production.Backend
 	switch {

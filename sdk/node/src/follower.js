@@ -17,6 +17,7 @@ const MESSAGES = {
   expired: 'the token has expired; get a new one',
   revoked: 'the token is revoked; get a new one',
   bound: 'the token is bound to a key, and this service takes only bearer tokens',
+  sandbox: 'the token is from a sandbox key, and this service is no sandbox; use a production key',
   invalid: 'the token is not a valid JWT for this service; check its issuer and audience',
 }
 
@@ -45,7 +46,7 @@ export class Follower {
   #finished = Promise.resolve()
 
   /** @param {api.FollowerOptions} options */
-  constructor({ nodes, credentialFile, instance, boundMs = 30_000, lingerMs = 0, tls, log = console.warn }) {
+  constructor({ nodes, credentialFile, instance, boundMs = 30_000, lingerMs = 0, sandbox = false, tls, log = console.warn }) {
     instance ??= `${hostname().replace(/[^\w.-]/g, '-').slice(0, 50)}-${process.pid}`
     if (!Array.isArray(nodes) || !nodes.length || !nodes.every((node) => /^https?:\/\/[^@?#]+$/.test(node))) {
       throw new TypeError('nodes must be a list of URLs, such as ["https://sts.example.com"]')
@@ -53,11 +54,12 @@ export class Follower {
     if (!/^[\w.-]{1,64}$/.test(instance)) throw new TypeError('instance must be 1 to 64 letters, digits, "-", "_" and "."')
     if (!(boundMs >= 1000 && boundMs <= 86_400_000)) throw new RangeError('boundMs must be from 1000 to 86400000')
     if (!(lingerMs >= 0)) throw new RangeError('lingerMs must not be negative')
+    if (typeof sandbox !== 'boolean') throw new TypeError('sandbox must be true or false')
     readCredential(credentialFile)
     this.#nodes = nodes.map((node) => new URL(`${node.replace(/\/+$/, '')}/gateway/v1/feed`))
     this.#query = new URLSearchParams({ instance, process: randomUUID(), kinds: KINDS, bound_ms: `${Math.ceil(boundMs)}` })
     if (lingerMs) this.#query.set('linger_ms', lingerMs === Infinity ? 'unbounded' : `${Math.ceil(lingerMs)}`)
-    this.#options = { credentialFile, tls, log, timeout: Math.min(PATIENCE_MS, boundMs / 2) }
+    this.#options = { credentialFile, sandbox, tls, log, timeout: Math.min(PATIENCE_MS, boundMs / 2) }
     /** @type {Promise<void>} */
     this.started = new Promise((resolve) => {
       setTimeout(resolve, PATIENCE_MS).unref()
@@ -85,6 +87,7 @@ export class Follower {
     const verdict = this.#state.judge(token)
     if (verdict !== 'ok') throw new TokenRefusedError(verdict)
     if ('cnf' in token.payload && !options?.possessionProven) throw new TokenRefusedError('bound')
+    if (token.payload.key_type === 'SANDBOX' && !this.#options.sandbox) throw new TokenRefusedError('sandbox')
   }
 
   /** @type {api.Follower['watch']} */

@@ -140,6 +140,18 @@ test('a bound token needs its proof', async (t) => {
   follower.check(bound, { possessionProven: true })
 })
 
+test('only a sandbox takes the token of a sandbox key', async (t) => {
+  const ofSandbox = { ...token, payload: { ...token.payload, key_type: 'SANDBOX' } }
+  const { follower: production } = await start(t)
+  assert.throws(() => production.check(ofSandbox), { reason: 'sandbox', status: 401 })
+  production.check(token)
+
+  const { follower: sandbox } = await start(t, { sandbox: true })
+  sandbox.check(ofSandbox)
+  sandbox.check(token)
+  assert.throws(() => new Follower({ nodes: ['http://127.0.0.1'], sandbox: 'false' }), /sandbox must be true or false/)
+})
+
 test('lingering connections are declared', async (t) => {
   const { answer } = await start(t, { lingerMs: Infinity })
   assert.match((await answer(page)).url, /linger_ms=unbounded/)

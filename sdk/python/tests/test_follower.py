@@ -55,12 +55,12 @@ class Poll(BaseHTTPRequestHandler):
 class Nodes(ThreadingHTTPServer):
     """The nodes /a and /b with their follower. They send the first page by themselves, and then wait for the test."""
 
-    def __init__(self, credential):
+    def __init__(self, credential, **options):
         super().__init__(("127.0.0.1", 0), Poll)
         self.polls, self.credential = queue.Queue(), credential
         credential.write_text("old\n")
         threading.Thread(target=self.serve_forever, args=[0.01]).start()
-        self.follower = Follower([f"http://127.0.0.1:{self.server_port}/{name}" for name in "ab"], credential, linger=math.inf)
+        self.follower = Follower([f"http://127.0.0.1:{self.server_port}/{name}" for name in "ab"], credential, linger=math.inf, **options)
         self.follower.start()
         self.first, self.waiting = self.polls.get(timeout=60), self.polls.get(timeout=60)
 
@@ -135,6 +135,23 @@ def test_data_goes_stale_while_the_machine_sleeps():
     state = State()
     state.apply(PAGE, (time.monotonic(), time.time() - 601))
     assert state.judge(HEADER, CLAIMS) == "stale"
+
+
+def test_only_a_sandbox_takes_the_token_of_a_sandbox_key(nodes, tmp_path):
+    expected = {"issuer": "sts", "audience": "orders"}
+    with pytest.raises(TokenRefusedError) as refusal:
+        nodes.follower.verify(sign(key_type="SANDBOX"), **expected)
+    assert (refusal.value.reason, refusal.value.status) == ("sandbox", 401)
+    assert nodes.follower.verify(sign(), **expected).claims == CLAIMS
+
+    with Nodes(tmp_path / "other", sandbox=True) as sandbox:
+        try:
+            assert sandbox.follower.verify(sign(key_type="SANDBOX"), **expected).claims["key_type"] == "SANDBOX"
+        finally:
+            sandbox.follower.close()
+            sandbox.shutdown()
+    with pytest.raises(ValueError, match="sandbox must be"):
+        Follower(["http://127.0.0.1"], nodes.credential, sandbox="false")
 
 
 def test_lingering_connections_are_declared(nodes):

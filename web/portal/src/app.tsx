@@ -16,6 +16,7 @@ import { Boundary, Failure } from './parts/failure'
 import { holdsInput, mayDiscard, useGuards } from './parts/guards'
 import { Door, Person } from './parts/icons'
 import { EndedLogin, NewLogin, newLoginPath } from './parts/new-login'
+import { NewScopesQuestion } from './parts/new-scopes'
 import { Notice } from './parts/notice'
 import { IconButton, Loading, Page } from './parts/parts'
 import { LanguageChoice, Theme } from './parts/preferences'
@@ -75,6 +76,7 @@ export const App = () => {
               <SessionContext value={kept}>
                 <Shell who={kept} language={remember} />
                 <WriteQuestion />
+                <NewScopesQuestion />
                 {!me && <EndedLogin onLogin={check} />}
               </SessionContext>
             ) : (

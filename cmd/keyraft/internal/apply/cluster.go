@@ -209,6 +209,7 @@ type stored struct {
 	awaitsCopies    bool  // a new version has yet to get the subscriptions of its predecessor
 	wantsProduction bool  // a subscription for the sandbox whose developer has asked for all keys
 	wantedScopes    []any // that a subscription's developer has asked for beyond its own
+	grant           grantedScopes
 }
 
 // read returns an object, or nil if it does not exist.
@@ -282,6 +283,9 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found.wantsProduction = raw["production_requested"] == true
 	found.wantedScopes, _ = raw["requested_scopes"].([]any)
 
+	if t.kind.name == kindSubscription {
+		found.grant = readGrantedScopes(raw)
+	}
 	if t.kind.hasID() {
 		found.id = textOf(raw, "id")
 	}

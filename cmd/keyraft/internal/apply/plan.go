@@ -21,6 +21,8 @@ type Options struct {
 	TakeOver bool
 	// UpdateSecrets sends every secret that the files refer to, even if its reference has not changed.
 	UpdateSecrets bool
+	// NewScopes is the query parameter that says whether approved subscribers get an API's new scopes, or "".
+	NewScopes string
 	// HasAccessToken says that the caller has an access token and not an admin token.
 	HasAccessToken bool
 }
@@ -59,6 +61,7 @@ type Step struct {
 	differs bool     // the object does not match its file after the step, and a note says why
 
 	hasOtherCallers bool // of an API: a note names subscribers that the files lack
+	scopesMayMove   bool // of a subscription: an earlier step may change which scopes it has
 	awaitsUser      bool // it lacks its owner, or an object that does
 
 	// Of a key manager whose file has no endpoints.
@@ -132,7 +135,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 	}
 	stages := []func(context.Context, *Folder) error{
 		p.checkDocuments, p.readTenants, p.checkRoom, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
-		p.checkSteps, p.noteOtherCallers, p.planCopiedSubscriptions,
+		p.planGainedScopes, p.checkSteps, p.noteOtherCallers, p.planCopiedSubscriptions,
 	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {

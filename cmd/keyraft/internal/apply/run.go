@@ -110,6 +110,7 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 				return nil, nil, err
 			}
 		}
+		s.overlookMovedScopes(current)
 		if current == nil || s.live != nil && !s.isUnchanged(current) || len(p.listUnnamedMembers(s, current)) > 0 {
 			return nil, nil, errChanged
 		}
@@ -132,6 +133,7 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 			r.Body = mergePatch(current.members, sent)
 		}
 	}
+	r.Path = p.withNewScopesAnswer(s, r.Path)
 	if s.discovers {
 		if err := p.discover(ctx, s, sent); err != nil {
 			return nil, nil, err
@@ -255,6 +257,7 @@ func (p *Plan) deleteObject(ctx context.Context, s *Step) error {
 		return err
 	}
 	current, err := p.cluster.readRecorded(ctx, s.target, s.record)
+	s.overlookMovedScopes(current)
 	switch {
 	case err != nil:
 		return err

@@ -29,7 +29,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"documentation-url", "documentation_url", "web page with further documentation", false},
 			{"address", "address", "URL at which developers call the API; its host decides between APIs with the same context", false},
 			{"backend", "backend", "URL to which the gateways' reverse proxy passes requests; a path in it replaces the context", false},
-			{"sandbox-backend", "sandbox_backend", "like --backend, for the requests of sandbox keys", false},
+			{"sandbox-backend", "sandbox_backend", `like --backend, for sandbox keys; "proxy" if another proxy routes them by key type`, false},
 			{"backend-timeout", "backend_timeout", "how long the backend may take to begin its answer, such as 30s; 10m by default", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
 			{"plan", "plans", "plans that the API offers; without any, it has no limit", true},

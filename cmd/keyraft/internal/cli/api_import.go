@@ -75,7 +75,7 @@ administrator's import stops at an API that belongs to a developer.`,
 	f.StringVar(&body.Context, "context", "", "path below which the API is served, instead of the document's")
 	f.StringVar(&body.Address, "address", "", "URL that the catalogue shows, instead of the document's")
 	f.StringVar(&body.Backend, "backend", "", "URL to which the gateways' reverse proxy passes requests; a path in it replaces the context")
-	f.StringVar(&body.SandboxBackend, "sandbox-backend", "", "like --backend, for the requests of sandbox keys")
+	f.StringVar(&body.SandboxBackend, "sandbox-backend", "", `like --backend, for sandbox keys; "proxy" if another proxy routes them by key type`)
 	f.StringSliceVar(&body.Audience, "audience", nil, "accepted token audiences")
 	f.StringSliceVar(&body.KeyManagers, "key-manager", nil, "key managers whose tokens the API accepts")
 	f.StringArrayVar(&schemes, "scheme", nil, `"NAME=SCOPE": accept a token with this scope in place of a security scheme, also in later imports; "NAME=" accepts any token, and "NAME" undoes it; may be repeated (schemes)`)

@@ -48,7 +48,7 @@ finds differences. docs/operate/apply.md explains owners and secrets.`,
 		Example: "  keyraft apply -f config/ --dry-run\n  keyraft apply -f config/ --prune --var-file staging.env",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			return printProblems(c, flags.run(cmd, c, api))
+			return printProblems(c, wordProblems(cmd, flags.run(cmd, c, api)))
 		}),
 	}
 	addClientFlags(cmd)
@@ -65,6 +65,7 @@ finds differences. docs/operate/apply.md explains owners and secrets.`,
 }
 
 func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
+	flags.NewScopes, api.newScopes = api.newScopes, "" // the plan adds it, also inside its dry runs
 	if len(flags.paths) == 0 {
 		return usage.Errorf("-f is missing; name a folder of YAML files")
 	}
@@ -225,6 +226,15 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 		say("Applied %d of %d changes.\n", done, total)
 	}
 	return failure
+}
+
+// wordProblems puts the flags of cmd in place of the options that the server's refusals in err name.
+func wordProblems(cmd *cobra.Command, err error) error {
+	problems, _ := errors.AsType[apply.Problems](err)
+	for i, text := range problems {
+		problems[i] = wordForCommand(cmd, text)
+	}
+	return err
 }
 
 // printProblems prints each mistake in the files on its own line, and then returns the exit code 2. It returns

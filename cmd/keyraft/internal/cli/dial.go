@@ -67,6 +67,7 @@ type api struct {
 
 	yes             bool         // the value of --yes
 	confirmsLockout bool         // the value of --confirm-lockout
+	newScopes       string       // see readNewScopesAnswer
 	createMissing   *bool        // the value of --create-missing; nil if the command has no such flag
 	edits           []listEdit   // how the command's update changes stored lists
 	dryRun          string       // if set, all requests go to the dry run with this ID
@@ -151,6 +152,7 @@ func newAPI(cmd *cobra.Command, io console) (*api, error) {
 		return nil, err
 	}
 	a.confirmsLockout, _ = cmd.Flags().GetBool(confirmLockoutFlag) // false if there is no such flag
+	a.newScopes = readNewScopesAnswer(cmd)
 	if on, err := cmd.Flags().GetBool(createMissingFlag); err == nil {
 		a.createMissing = &on
 	}
@@ -298,6 +300,7 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 		send = a.callWithStoredLists
 	}
 
+	r.path = a.withNewScopesAnswer(r)
 	r.underWay = new(string)
 	answer, err := send(ctx, r)
 	if err != nil || *r.underWay == "" {

@@ -45,6 +45,7 @@ record, its name works too.`,
 	addCreateMissing(root)
 	addBinCommands(root, dial)
 	addConfirmLockout(root)
+	addNewScopesFlags(root)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	adjustBuiltinCommands(root)

@@ -33,7 +33,8 @@ func newSubscriptionCommand(dial dialer) *cobra.Command {
 		newSubscriptionBlockCommand(dial), newSubscriptionDeleteCommand(dial), newSubscriptionListCommand(dial),
 		newSubscriptionGetCommand(dial))
 	cmd.Long = `A subscription lets an application, or a client that has none, call an API. It gives the
-application's keys the API's scopes: by default all that are not assigned_only.
+application's keys the API's scopes: by default all that are not assigned_only. An approved
+one gets a later scope only if the write that brings it has --grant-new-scopes.
 
 The API's developer or an administrator creates it, approves or declines a request, updates
 what is granted, and blocks, unblocks or deletes it. The application's developer requests it,
@@ -159,7 +160,7 @@ type scopeFlags struct {
 func (f *scopeFlags) add(cmd *cobra.Command) {
 	// Its help names no field, which would make it add to the stored list in an update. "Read only" would then take nothing away.
 	cmd.Flags().StringSliceVar(&f.names, "scope", nil, `give only these of the API's scopes, or none with ""`)
-	cmd.Flags().BoolVar(&f.all, "all-scopes", false, "give all that are not assigned_only, also later ones, as a new subscription does (all_scopes)")
+	cmd.Flags().BoolVar(&f.all, "all-scopes", false, "give all that the API has now and are not assigned_only, as a new subscription does (all_scopes)")
 	cmd.MarkFlagsMutuallyExclusive("scope", "all-scopes")
 }
 

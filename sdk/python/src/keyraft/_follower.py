@@ -36,6 +36,7 @@ _MESSAGES = {
     "expired": "the token has expired; get a new one",
     "revoked": "the token is revoked; get a new one",
     "bound": "the token is bound to a key, and this service takes only bearer tokens",
+    "sandbox": "the token is from a sandbox key, and this service is no sandbox; use a production key",
     "invalid": "the token is not a valid JWT for this service; check its issuer and audience",
 }
 
@@ -69,6 +70,8 @@ class Follower:
         instance: The name on receipts. Defaults to the host's name and the process ID.
         bound: How many seconds old the data may become before all tokens are refused.
         linger: For how many seconds your own connections outlive their last check, or math.inf. Receipts wait that long.
+        sandbox: This service is a sandbox, or tells test calls from real ones by the claim `key_type`. Otherwise a sandbox
+            key's token is refused.
         ssl_context: TLS settings for the nodes, such as a private CA.
 
     Raises:
@@ -77,7 +80,8 @@ class Follower:
 
     def __init__(
         self, nodes: Sequence[str], credential_file: str | os.PathLike[str], *,
-        instance: str | None = None, bound: float = 30, linger: float = 0, ssl_context: ssl.SSLContext | None = None,
+        instance: str | None = None, bound: float = 30, linger: float = 0, sandbox: bool = False,
+        ssl_context: ssl.SSLContext | None = None,
     ) -> None:
         if not nodes or not all(re.fullmatch(r"https?://[^@?#\s]+", node) for node in nodes):
             raise ValueError('nodes must be a list of URLs, such as ["https://sts.example.com"]')
@@ -85,6 +89,9 @@ class Follower:
             raise ValueError('instance must be 1 to 64 letters, digits, "-", "_" and "."')
         if not 1 <= bound <= 86400 or linger < 0:
             raise ValueError("bound must be from 1 to 86400 seconds, and linger must not be negative")
+        if not isinstance(sandbox, bool):  # such as the text "false" from the environment
+            raise ValueError("sandbox must be True or False")
+        self._is_sandbox = sandbox
         path = Path(credential_file).absolute()
         _read_credential(path)
         query = {"instance": instance or "", "kinds": KINDS, "bound_ms": str(math.ceil(bound * 1000))}
@@ -136,6 +143,8 @@ class Follower:
             raise TokenRefusedError(verdict)
         if "cnf" in claims and not possession_proven:
             raise TokenRefusedError("bound")
+        if claims.get("key_type") == "SANDBOX" and not self._is_sandbox:
+            raise TokenRefusedError("sandbox")
 
     def close(self) -> None:
         """Refuses all tokens in this process, and tells receipts not to wait for it. It also runs at a normal exit."""

@@ -159,6 +159,12 @@ let review: Review | undefined
 /** onWrite registers a callback that runs before each write. It returns further query parameters, or stops the write by throwing. */
 export const onWrite = (check: Review | undefined) => void (review = check)
 
+type NewScopesAnswer = 'grant_new_scopes' | 'withhold_new_scopes'
+let askAboutScopes: ((refusal: Problem) => Promise<NewScopesAnswer>) | undefined
+/** onNewScopes registers a callback that says whether an API's approved subscribers get the scopes that a write brings. */
+export const onNewScopes = (ask: typeof askAboutScopes) => void (askAboutScopes = ask)
+const mayBringScopes = /^(post \/admin\/v1\/(apis|api-imports|apis\/\{id\}\/versions)|(put|patch) \/admin\/v1\/apis\/\{id\})$/
+
 /** unsettled holds the headers and options of the writes that may have happened. A repeat sends them again, and so happens once. */
 const unsettled = new Map<string, { headers: Record<string, string>; options: Record<string, true> }>()
 /** forgetWrites ends an intent: the same request is a new write from now on. */
@@ -180,6 +186,9 @@ export const call = async <P extends keyof paths, M extends Method>(
   const init = { method: method.toUpperCase(), body: JSON.stringify(o.body), signal: o.signal }
   const reads = changesNothing(init.method, target())
   const request = `${method} ${at} ${init.body}`
+
+  const isPreview = reads || Boolean((o.body as { dry_run?: boolean } | undefined)?.dry_run)
+  if (!isPreview && askAboutScopes && mayBringScopes.test(`${method} ${path}`)) query.set('ask_new_scopes', 'true')
 
   const prepare = async () => {
     const headers: Record<string, string> = reads ? {} : { 'Idempotency-Key': crypto.randomUUID() }
@@ -210,9 +219,15 @@ export const call = async <P extends keyof paths, M extends Method>(
       return body
     } catch (e) {
       if (isUnknown(e)) unsettled.set(request, { headers, options })
-      if (!(e instanceof Problem) || attempt > maxRetries || e.status !== 412 || reads) throw e
-      unsettled.delete(request)
-      if (!o.seen) throw e
+      if (!(e instanceof Problem) || attempt > maxRetries) throw e
+      if (e.code === 'new_scopes' && askAboutScopes) {
+        const answer = isPreview ? 'grant_new_scopes' : await askAboutScopes(e)
+        options = { ...options, [answer]: true }
+        query.set(answer, 'true')
+      } else if (e.status === 412 && !reads) {
+        unsettled.delete(request)
+        if (!o.seen) throw e
+      } else throw e
       headers = await prepare()
     }
   }

@@ -5,7 +5,7 @@ import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useAct } from '../parts/act'
 import { Callbacks, written } from '../parts/callbacks'
-import { adoptAudience, keyPage, scopesForKey, useCatalogueScopes, type EntryPage } from '../parts/catalogue'
+import { adoptAudience, keyPage, useCatalogueScopes, type EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { FewFields, type Values } from '../parts/fields'
 import { useEdit, useForm } from '../parts/form'
@@ -157,7 +157,6 @@ export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }:
   const [, go] = useLocation()
   const fits = (m: Manager) => registers(m) && (!api || api.key_managers.includes(m.name))
   const fitting = first.filter(fits)
-  const scopes = scopesForKey(api)
   const [manager, setManager] = useState(fitting.find((m) => m.type === builtIn) ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
   const form = useForm<KeyMembers>(
     {
@@ -165,7 +164,7 @@ export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }:
       key_type: type,
       grant_types: ['client_credentials'],
       redirect_uris: [],
-      scopes,
+      scopes: [],
       additional_properties: {},
     },
     previewKey(id),
@@ -174,8 +173,8 @@ export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }:
   const create = useAct(
     async () => {
       if (api && manager?.type === builtIn) await adoptAudience(id, api)
-      // At another server, even an open API's audience comes only with a subscription.
-      else if (api?.subscription === 'open' && api.audience?.length)
+      // At another server, even an open API's audience and scopes come only with a subscription.
+      else if (api?.subscription === 'open' && (api.audience?.length || api.scopes.length))
         await call('post', '/devportal/v1/subscriptions', { body: { application: id, api: api.name } })
       await making.run(keyOf(v))
     },

@@ -2,7 +2,7 @@ import { Button, Code, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/co
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
-import type { EntryPage } from '../parts/catalogue'
+import { isSubscribable, openScopesOf, type EntryPage } from '../parts/catalogue'
 import { forExamples, serverOf, useOwnServer } from '../parts/examples'
 import { Failure } from '../parts/failure'
 import { builtIn } from '../parts/mapping'
@@ -82,7 +82,8 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
   const credential = chosenKey ?? choices[0].value
   const found = usable.find((k) => k.value === credential)
   const operations = listed.length ? listed : [anyPath]
-  const has = [...(found?.application.subscription?.scopes ?? []), ...(found?.key.scopes ?? [])]
+  const mayAsk = found && !found.key.scopes.some(isSubscribable) ? openScopesOf(api) : []
+  const has = [...(found?.application.subscription?.scopes ?? []), ...(found?.key.scopes ?? []), ...mayAsk]
   const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, has)
 
   // An API without an audience takes tokens for the issuer, and the application's default would take its place.

@@ -4,7 +4,7 @@ import { useRef, type ReactNode } from 'react'
 import { useLocation } from 'wouter'
 import { call, collect } from '../api/client'
 import { useAct } from '../parts/act'
-import { adoptAudience, isSubscribable, keyPage, scopesForKey, type Entry, type EntryPage } from '../parts/catalogue'
+import { adoptAudience, isSubscribable, keyPage, type Entry, type EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
@@ -66,9 +66,15 @@ export const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTI
   await adoptAudience(id, api)
   return call('post', '/devportal/v1/applications/{id}/keys', {
     path: { id },
-    body: { key_manager: builtIn, key_type, grant_types: ['client_credentials'], scopes: scopesForKey(api) },
+    body: { key_manager: builtIn, key_type, grant_types: ['client_credentials'] },
   })
 }
+
+/** hasUsualKey reports whether an application has a key of this type at the built-in key manager. That works at open APIs too. */
+const hasUsualKey = async (id: string, type: string) =>
+  (await call('get', '/devportal/v1/applications/{id}/keys', { path: { id } })).items.some(
+    (k) => k.key_manager === builtIn && k.key_type === type,
+  )
 
 /** Subscribe subscribes an application to the API. If that is active at once, a new application continues with its first key. */
 export const Subscribe = ({ api, application, onClose }: { api: EntryPage; application: string; onClose: () => void }) => {
@@ -98,7 +104,7 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
         body: { application, api: api.name, key_type: v.key_type, scopes, message: v.message.trim() },
       })
     const isUsual = v.scopes.length === usual.length && v.scopes.every((name) => usual.includes(name))
-    let s = await ask(isUsual ? undefined : v.scopes) // without a list, it gets the API's later scopes too
+    let s = await ask(isUsual ? undefined : v.scopes) // without a list, it can get the API's later scopes too
     if (isUsual && !s.all_scopes) s = await ask(v.scopes) // it had a subscription for fewer
     if (!admin || (s.state === 'active' && !isWaiting(s))) return s
     return call('post', '/admin/v1/subscriptions/{id}/approve', {
@@ -115,6 +121,10 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
       if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
       const type = v.key_type
       if (v.apiKey) return keyPage(id, api.name, type, true)
+      if (v.application && hasBuiltIn && (await hasUsualKey(id, type))) {
+        await adoptAudience(id, api)
+        return pageOf(id)
+      }
       // If the usual key is refused, the full form says why, and offers the other choices.
       const key = !v.custom && !v.application && (await createUsualKey(id, api, type).catch(() => undefined))
       if (!key) return keyPage(id, api.name, type)

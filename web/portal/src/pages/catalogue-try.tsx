@@ -4,7 +4,7 @@ import { useContext, useEffect, useMemo, useReducer, useRef, useState } from 're
 import { call } from '../api/client'
 import { useAct } from '../parts/act'
 import { listOpenUsage } from '../parts/calls'
-import type { EntryPage } from '../parts/catalogue'
+import { openScopesOf, type EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { indent } from '../parts/json'
@@ -14,7 +14,7 @@ import { WriteButton } from '../parts/offer'
 import { nameOf, type Operation } from '../parts/openapi'
 import type { Parameter } from '../parts/parameters'
 import { Copyable, Loading, Small } from '../parts/parts'
-import { anyPath, commandOf, firstToTry, methodOf } from '../parts/request'
+import { anyPath, commandOf, firstToTry, metSet, methodOf } from '../parts/request'
 import { useResultOf } from '../parts/result'
 import { stringOf } from '../parts/schema'
 import { buildCall, examplesOf, inputsOf, keyOf, rest, valueOf, type Values } from '../parts/serialize'
@@ -173,7 +173,8 @@ const Request = ({ api, o, credential }: { api: EntryPage; o: Operation; credent
       const headers = [...request!.headers]
       if (credential?.key) {
         const path = { id: credential.application.id, key: credential.key }
-        const token = await call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { api: api.name } })
+        const scopes = api.subscription === 'open' ? metSet(o, openScopesOf(api)) : undefined // only a subscription's come unasked
+        const token = await call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { api: api.name, scopes } })
         headers.push(['Authorization', `Bearer ${token.access_token}`])
       }
       return sendTrial({ ...request!, headers }).catch(() => null)

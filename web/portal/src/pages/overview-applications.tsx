@@ -61,7 +61,8 @@ export const OwnApplications = () => {
 
   const open = data.items.flatMap((a, i) =>
     (openUsages[i].data ?? []).map((usage) => {
-      const s: Access = { id: `${a.id}/${usage.api}`, api: usage.api, application: a.id, state: 'active' }
+      const { api, api_deprecated, api_sunset_at } = usage
+      const s: Access = { id: `${a.id}/${api}`, api, application: a.id, state: 'active', api_deprecated, api_sunset_at }
       return { a, s, usage }
     }),
   )

@@ -55,7 +55,7 @@ export const adoptAudience = async (id: string, api: Entry) => {
     return
   }
   const takesDefault = api.audience?.length ? api.audience.includes(now.default_audience ?? '') : !now.default_audience
-  if (api.subscription === 'open' && !takesDefault && !scopesForKey(api).length)
+  if (api.subscription === 'open' && !takesDefault && !openScopesOf(api).length)
     await call('post', '/devportal/v1/subscriptions', { body: { application: id, api: api.name } })
 }
 
@@ -63,9 +63,9 @@ export const adoptAudience = async (id: string, api: Entry) => {
 export const alternativesOf = (operation: { scopes?: string[] | null; scope_sets?: string[][] }) =>
   operation.scope_sets?.map((set) => set.join(' + ')) ?? operation.scopes ?? []
 
-/** scopesForKey returns the scopes that a new key names for an API. Only an open API's must be named, since a subscription gives the others. */
-export const scopesForKey = (api?: Entry) =>
-  api?.subscription === 'open' ? api.scopes.filter((s) => !s.restricted && !s.assigned_only).map((s) => s.name) : []
+/** openScopesOf returns the scopes of an open API that any key may ask for, unless it names its own. */
+export const openScopesOf = (api: Entry) =>
+  api.subscription === 'open' ? api.scopes.filter((s) => !s.restricted && !s.assigned_only).map((s) => s.name) : []
 
 const builtInScope = /^(openid|offline_access|profile|email|address|phone|keyraft:.*)$/
 

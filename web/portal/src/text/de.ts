@@ -508,7 +508,8 @@ export const de: Record<Key, string> = {
   'apis.backend_url': 'Adresse des Backends',
   'apis.backend_url_help': 'Dorthin sendet das Gateway Anfragen. Ein Pfad darin ersetzt den Kontext.',
   'apis.sandbox_backend': 'Adresse der Sandbox',
-  'apis.sandbox_backend_help': 'Dorthin sendet es die von Sandbox-Schlüsseln. Ohne sie lehnt es diese ab.',
+  'apis.sandbox_backend_help':
+    'Dorthin sendet es die von Sandbox-Schlüsseln. Ohne sie lehnt es diese ab. Geben Sie „proxy“ ein, wenn ein anderer Proxy sie nach Schlüsseltyp verteilt.',
   'apis.keep_origin': 'Den Header Origin weitergeben',
   'apis.keep_origin_help': 'Für ein Backend, das ihn verlangt, etwa Django Channels. Tragen Sie dort dieselben Origins ein.',
   'apis.encoded_slashes': 'Kodierte Schrägstriche in Pfadparametern erlauben',

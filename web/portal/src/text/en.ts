@@ -499,7 +499,8 @@ export const en = {
   'apis.backend_url': 'Backend',
   'apis.backend_url_help': 'Where the gateway sends requests. A path in it replaces the context.',
   'apis.sandbox_backend': 'Sandbox backend',
-  'apis.sandbox_backend_help': 'Where it sends those of sandbox keys. Without one, it refuses them.',
+  'apis.sandbox_backend_help':
+    'Where it sends those of sandbox keys. Without one, it refuses them. Enter “proxy” if another proxy routes them by key type.',
   'apis.keep_origin': 'Pass on the header Origin',
   'apis.keep_origin_help': 'For a backend that demands it, such as Django Channels. List the same origins there.',
   'apis.encoded_slashes': 'Allow encoded slashes in path parameters',

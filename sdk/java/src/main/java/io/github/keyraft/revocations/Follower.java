@@ -40,6 +40,7 @@ public final class Follower implements AutoCloseable {
     private final Path credentialFile;
     private final String pathAndQuery;
     private final long timeoutMillis;
+    private final boolean isSandbox;
     private volatile int current; // index in nodes
     private volatile boolean closed;
 
@@ -51,6 +52,7 @@ public final class Follower implements AutoCloseable {
             throw new UncheckedIOException("keyraft: cannot read the credential file", e);
         }
         nodes = options.nodes();
+        isSandbox = options.sandbox();
         timeoutMillis = Math.min(5000, options.bound().toMillis() / 2);
         boolean isUnbounded = options.linger().compareTo(Duration.ofDays(365)) > 0;
         pathAndQuery = "/gateway/v1/feed?instance=%s&process=%s&kinds=%s&bound_ms=%s&linger_ms=%s".formatted(options.instance(),
@@ -80,7 +82,8 @@ public final class Follower implements AutoCloseable {
      * The maps hold JSON values, but a time may also be an {@link java.time.Instant}.
      */
     public Verdict check(Map<String, ?> header, Map<String, ?> claims) {
-        return closed ? Verdict.STALE : revocations.check(header, claims);
+        Verdict verdict = closed ? Verdict.STALE : revocations.check(header, claims);
+        return verdict == Verdict.OK && !isSandbox && "SANDBOX".equals(claims.get("key_type")) ? Verdict.SANDBOX : verdict;
     }
 
     /** Reports whether tokens can be accepted now, as a readiness probe would ask. */

@@ -16,8 +16,10 @@ import java.util.Objects;
  * @param instance the name on receipts, or null for the host's
  * @param bound how old the data may become before all tokens are refused, or null for 30 seconds
  * @param linger for how long an open connection outlives the check of its token, or null for not at all
+ * @param sandbox whether the service is a sandbox, or tells test calls from real ones by the claim {@code key_type}; otherwise a
+ *     sandbox key's token is refused
  */
-public record Options(List<String> nodes, String credentialFile, String instance, Duration bound, Duration linger) {
+public record Options(List<String> nodes, String credentialFile, String instance, Duration bound, Duration linger, boolean sandbox) {
     /** The linger of connections that may stay open for ever. Anything over a year means the same. */
     public static final Duration UNBOUNDED = ChronoUnit.FOREVER.getDuration();
 
@@ -34,6 +36,16 @@ public record Options(List<String> nodes, String credentialFile, String instance
         require(bound.toSeconds() >= 1 && bound.compareTo(Duration.ofDays(1)) <= 0, "choose a bound between a second and a day");
         linger = Objects.requireNonNullElse(linger, Duration.ZERO);
         require(!linger.isNegative(), "linger must not be negative");
+    }
+
+    /** Creates the options of a service that is no sandbox. */
+    public Options(List<String> nodes, String credentialFile, String instance, Duration bound, Duration linger) {
+        this(nodes, credentialFile, instance, bound, linger, false);
+    }
+
+    /** Returns these options for a sandbox. */
+    public Options asSandbox() {
+        return new Options(nodes, credentialFile, instance, bound, linger, true);
     }
 
     /** Returns options with defaults for everything else. */

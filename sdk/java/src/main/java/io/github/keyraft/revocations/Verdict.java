@@ -7,7 +7,8 @@ public enum Verdict {
     UNTRUSTED("the issuer or signing key of the token is not trusted; get a new token"),
     MALFORMED("the token is not an access token of Keyraft; send one"),
     EXPIRED("the token has expired; get a new one"),
-    REVOKED("the token is revoked; get a new one");
+    REVOKED("the token is revoked; get a new one"),
+    SANDBOX("the token is from a sandbox key, and this service is no sandbox; use a production key");
 
     private final String message;
 

@@ -36,6 +36,19 @@ class FollowerTest {
         }
     }
 
+    @Test
+    void onlyASandboxTakesTheTokenOfASandboxKey() {
+        var claims = Tokens.claims("kept");
+        claims.put("key_type", "SANDBOX");
+        try (var production = start()) {
+            assertEquals(Verdict.SANDBOX, production.check(Tokens.HEADER, claims));
+            assertEquals(Verdict.OK, production.check(Tokens.HEADER, Tokens.claims("kept")));
+        }
+        try (var sandbox = Follower.start(Options.of(List.of(first.url()), first.credentialFile.toString()).asSandbox())) {
+            assertEquals(Verdict.OK, sandbox.check(Tokens.HEADER, claims));
+        }
+    }
+
     static List<Named<HttpHandler>> badAnswers() {
         String page = PAGE.replace("gone", "kept");
         return List.of(

@@ -49,7 +49,8 @@ public final class BrokerValidator implements JwtValidator {
                 read(configs, "keyraft.credential.file").orElse(null),
                 read(configs, "keyraft.instance").orElse(null),
                 read(configs, "keyraft.bound.ms").map(Long::parseLong).map(Duration::ofMillis).orElse(null),
-                hasDelegationTokens || sessionMillis <= 0 ? Options.UNBOUNDED : Duration.ofMillis(sessionMillis));
+                hasDelegationTokens || sessionMillis <= 0 ? Options.UNBOUNDED : Duration.ofMillis(sessionMillis),
+                read(configs, "keyraft.sandbox").map(Boolean::parseBoolean).orElse(false));
         kafka.configure(configs, mechanism, jaasEntries);
         synchronized (OPEN) {
             follower = findSharedFollower().orElseGet(() -> Follower.start(options));

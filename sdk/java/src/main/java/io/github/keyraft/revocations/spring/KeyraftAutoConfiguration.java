@@ -34,16 +34,23 @@ public class KeyraftAutoConfiguration {
     private static final List<String> SOCKET_CLASSES = List.of(
             "org.springframework.web.socket.WebSocketHandler", "io.rsocket.RSocket");
 
+    /** Spring binds only a record with one constructor, and {@link Options} has two. */
+    record Settings(List<String> nodes, String credentialFile, String instance, Duration bound, Duration linger, boolean sandbox) {
+        Options withLinger(Duration longest) {
+            return new Options(nodes, credentialFile, instance, bound, longest, sandbox);
+        }
+    }
+
     @Bean
     @ConditionalOnMissingBean
     Follower keyraftFollower(Environment environment, ConfigurableListableBeanFactory beans) {
-        var set = Binder.get(environment).bindOrCreate("keyraft", Options.class);
+        var set = Binder.get(environment).bindOrCreate("keyraft", Settings.class);
         if (setsLinger(environment) || !hasSockets(beans)) {
-            return Follower.start(set);
+            return Follower.start(set.withLinger(set.linger()));
         }
         System.getLogger(Follower.class.getName()).log(Level.WARNING,
                 "no receipt will be complete, as this service may have sockets; set keyraft.linger to their longest life");
-        return Follower.start(new Options(set.nodes(), set.credentialFile(), set.instance(), set.bound(), Options.UNBOUNDED));
+        return Follower.start(set.withLinger(Options.UNBOUNDED));
     }
 
     private static boolean setsLinger(Environment environment) {

@@ -81,6 +81,20 @@ class BrokerValidatorTest {
         }
     }
 
+    @Test
+    void takesTheTokenOfASandboxKeyOnlyAsASandbox() throws Exception {
+        var claims = Tokens.claims("kept");
+        claims.put("key_type", "SANDBOX");
+        String token = Tokens.sign(key, claims);
+        try (var validator = configure(new BrokerValidator(), configs)) {
+            assertThrows(JwtValidatorException.class, () -> validator.validate(token));
+        }
+        configs.put("keyraft.sandbox", "true");
+        try (var validator = configure(new BrokerValidator(), configs)) {
+            assertEquals("ann", validator.validate(token).principalName());
+        }
+    }
+
     void addListener(String name) {
         String prefix = new ListenerName(name).configPrefix();
         configs.put(prefix + "sasl.enabled.mechanisms", "OAUTHBEARER");

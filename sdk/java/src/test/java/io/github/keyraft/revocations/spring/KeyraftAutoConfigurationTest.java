@@ -5,8 +5,10 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.ScriptedNode;
 import io.github.keyraft.revocations.Tokens;
+import io.github.keyraft.revocations.Verdict;
 import java.util.HashMap;
 import java.util.Map;
 import org.junit.jupiter.api.AutoClose;
@@ -66,6 +68,19 @@ class KeyraftAutoConfigurationTest {
         properties.clear();
         var error = assertThrows(BeanCreationException.class, () -> start(CheckingDecoder.class));
         assertEquals("keyraft: set nodes to the URLs of Keyraft's nodes", error.getRootCause().getMessage());
+    }
+
+    @Test
+    void takesTheTokenOfASandboxKeyOnlyAsASandbox() {
+        var claims = Tokens.claims("kept");
+        claims.put("key_type", "SANDBOX");
+        try (var context = start(CheckingDecoder.class)) {
+            assertEquals(Verdict.SANDBOX, context.getBean(Follower.class).check(Tokens.HEADER, claims));
+        }
+        properties.put("keyraft.sandbox", "true");
+        try (var context = start(CheckingDecoder.class)) {
+            assertEquals(Verdict.OK, context.getBean(Follower.class).check(Tokens.HEADER, claims));
+        }
     }
 
     @Test
