@@ -12,14 +12,17 @@ type Habits struct {
 	ListsOffline             bool // offline_access is among its scopes_supported
 	Gives                    Giving
 	TokenIdle                time.Duration // after which an unused token ends; 0: never
+	TokenMax                 time.Duration // after which a token ends, however often it is used; 0: never
 	// SessionIdle, if set, ends the session and with it the tokens without offline_access. Responses then have refresh_expires_in, and
 	// offline_access in a first login ends the session at once.
 	SessionIdle, SessionMax time.Duration
 	Rotates                 bool // a token works once
+	Renews                  bool // a refresh brings a new token, and the old one goes on
 	OnePerUser              bool // a new login ends the user's earlier token
 	RevokesAll              bool // revoking one token ends all of the user's
 	HasNoRevocation         bool
 	HasNoGroups             bool
+	GroupsInUserinfo        bool          // and not in the ID token
 	Backdates               time.Duration // iat
 
 	Invalid, Disabled, Deleted Refusal // its answers to a refresh
@@ -63,14 +66,15 @@ var (
 	}
 	Entra = Habits{
 		Name: "Entra ID", AuthorizePath: "/oauth2/v2.0/authorize", TokenPath: "/oauth2/v2.0/token", ListsOffline: true, Gives: ForScope,
-		TokenIdle: 90 * day, HasNoRevocation: true, Backdates: 5 * time.Minute,
+		TokenIdle: 90 * day, Renews: true, HasNoRevocation: true, Backdates: 5 * time.Minute,
 		Invalid:  invalidGrant("AADSTS700082: The refresh token has expired due to inactivity."),
 		Disabled: invalidGrant("AADSTS50057: The user account is disabled."),
 		Deleted:  invalidGrant("AADSTS500341: The user account has been deleted from the directory."),
 	}
+	// Okta is the authorization server of an organization. A custom one ends a token after seven idle days.
 	Okta = Habits{
 		Name: "Okta", AuthorizePath: "/oauth2/v1/authorize", TokenPath: "/oauth2/v1/token", ListsOffline: true, Gives: ForScope,
-		TokenIdle: 90 * day, Invalid: invalidGrant("The refresh token is invalid or expired."),
+		TokenMax: 90 * day, GroupsInUserinfo: true, Invalid: invalidGrant("The refresh token is invalid or expired."),
 	}
 	Google = Habits{
 		Name: "Google", AuthorizePath: "/o/oauth2/v2/auth", TokenPath: "/token", Gives: AtFirstLogin, TokenIdle: 180 * day,
@@ -78,8 +82,8 @@ var (
 		Invalid: invalidGrant("Token has been expired or revoked."), Deleted: invalidGrant("Account has been deleted"),
 	}
 	WSO2 = Habits{
-		Name: "WSO2 Identity Server", AuthorizePath: "/oauth2/authorize", TokenPath: "/oauth2/token", TokenIdle: day, Rotates: true,
-		Invalid: invalidGrant("Persisted access token data not found"),
+		Name: "WSO2 Identity Server", AuthorizePath: "/oauth2/authorize", TokenPath: "/oauth2/token", TokenMax: day,
+		Invalid: invalidGrant("Refresh token is expired."),
 	}
 	Dex = Habits{
 		Name: "Dex", AuthorizePath: "/auth", TokenPath: "/token", ListsOffline: true, Gives: ForScope, Rotates: true, OnePerUser: true,

@@ -54,7 +54,7 @@ type vendorSession struct {
 type vendorGrant struct {
 	session        *vendorSession
 	nonce          string
-	usedAt         time.Time
+	began, usedAt  time.Time
 	isOffline      bool
 	isFirst        bool // it has begun its session
 	bringsRefresh  bool
@@ -127,7 +127,11 @@ func (v *Vendor) answer(r *http.Request) (status int, body any) {
 			return http.StatusUnauthorized, nil
 		}
 		info := map[string]any{"sub": g.session.user}
-		maps.Copy(info, v.users[g.session.user].Userinfo)
+		user := v.users[g.session.user]
+		if len(user.Groups) > 0 && v.habits.GroupsInUserinfo {
+			info["groups"] = user.Groups
+		}
+		maps.Copy(info, user.Userinfo)
 		return http.StatusOK, info
 	case secret != "s3cret":
 		return Refusal{Status: http.StatusUnauthorized, Code: "invalid_client"}.answer()
@@ -235,6 +239,7 @@ func (v *Vendor) redeem(code string) (status int, body any) {
 		v.endTokens(g.session.user)
 	}
 
+	g.began = v.now()
 	tokens := v.newTokens(g)
 	if g.bringsRefresh {
 		tokens["refresh_token"] = v.issue("refresh", g)
@@ -252,8 +257,9 @@ func (v *Vendor) refresh(token string) (status int, body any) {
 	user.Refreshes++
 
 	isIdle := h.TokenIdle > 0 && v.now().Sub(g.usedAt) >= h.TokenIdle
+	isOld := h.TokenMax > 0 && v.now().Sub(g.began) >= h.TokenMax
 	switch {
-	case g.hasBeenRevoked || isIdle || v.isBound(g) && v.restOf(g.session) <= 0:
+	case g.hasBeenRevoked || isIdle || isOld || v.isBound(g) && v.restOf(g.session) <= 0:
 		return h.Invalid.answer()
 	case user.Refusal.Status != 0:
 		return user.Refusal.answer()
@@ -268,6 +274,8 @@ func (v *Vendor) refresh(token string) (status int, body any) {
 	tokens := v.newTokens(g)
 	if h.Rotates {
 		delete(v.grants, token)
+	}
+	if h.Rotates || h.Renews {
 		tokens["refresh_token"] = v.issue("refresh", g)
 	}
 	return http.StatusOK, tokens
@@ -284,7 +292,7 @@ func (v *Vendor) newTokens(g *vendorGrant) map[string]any {
 		"iss": v.issuer, "sub": s.user, "aud": "keyraft", "azp": nil, "scp": nil, "sid": s.id, "nonce": g.nonce, "auth_time": s.began.Unix(),
 		"iat": v.now().Add(-v.habits.Backdates).Unix(), "exp": v.now().Add(time.Hour).Unix(),
 	}
-	if len(user.Groups) > 0 && !v.habits.HasNoGroups {
+	if len(user.Groups) > 0 && !v.habits.HasNoGroups && !v.habits.GroupsInUserinfo {
 		claims["groups"] = user.Groups
 	}
 	maps.Copy(claims, user.Claims)
