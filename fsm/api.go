@@ -45,6 +45,9 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	if s.isAPIBusy(next.GetTenant(), next.GetName()) || s.awaitsBusyAPI(old, next) {
 		return reject(command.Busy)
 	}
+	if c.GetCopiesDecisions() && next.GetSucceeds() != old.GetSucceeds() && s.closesCircle(next) {
+		return reject(command.Conflict)
+	}
 	if r := s.createScopes(next, c.GetNewScopes(), c.GetNewRoles()); r != command.Accepted {
 		return reject(r)
 	}
@@ -73,12 +76,11 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	s.closeToKeys(old, next)
 	s.followSuccession(old, next)
 
-	change := &state.APIChange{Tenant: next.GetTenant(), Api: next.GetName(), Old: old}
+	change := &state.APIChange{Tenant: next.GetTenant(), Api: next.GetName(), Old: old, Revokes: c.GetRevokes() && old != nil}
 	if newVersion {
-		change.CopiesFrom = next.GetSucceeds()
-		change.Stage = state.APIChange_COPY
+		s.planCopies(change, next, c.GetCopiesDecisions())
 	}
-	if concernsSubscribers(old, next) {
+	if concernsSubscribers(old, next) || change.GetRevokes() {
 		change.Stage = state.APIChange_FOLLOW
 	}
 	s.runAPIBatch(change, next)
@@ -147,6 +149,11 @@ func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 		return reject(command.Busy)
 	}
 
+	change := &state.APIChange{Tenant: c.GetTenant(), Api: c.GetName(), Stage: state.APIChange_DROP, Old: old, Purge: c.GetPurge()}
+	if c.GetLeavesBlocks() {
+		change.AwaitingVersions = s.listAwaitingVersions(old)
+	}
+
 	s.binAPI(c, old)
 	s.noteDeletedAPI(old)
 	s.DeleteAPIDocumentation(old)
@@ -164,7 +171,6 @@ func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 	s.closeToKeys(old, nil)
 	s.clearDefaultAudiences(old)
 
-	change := &state.APIChange{Tenant: c.GetTenant(), Api: c.GetName(), Stage: state.APIChange_DROP, Old: old, Purge: c.GetPurge()}
 	s.runAPIBatch(change, rest)
 	s.passScopesOn(old)
 	return command.Result{Seq: s.Head()}

@@ -38,7 +38,9 @@ func hasOtherScopes(old, next *state.API) bool {
 // isAPIBusy reports whether a change of an API is under way, or a new version is getting its subscriptions.
 func (s step) isAPIBusy(tenant, api string) bool {
 	changes := s.APIChangesIn(tenant)
-	return slices.ContainsFunc(changes, func(c *state.APIChange) bool { return c.GetApi() == api || c.GetCopiesFrom() == api })
+	return slices.ContainsFunc(changes, func(c *state.APIChange) bool {
+		return c.GetApi() == api || c.GetCopiesFrom() == api || slices.Contains(c.GetNextSources(), api)
+	})
 }
 
 // isMovingSubscriptions reports whether some of an API's subscriptions are in the bin, where a new one could have a twin.
@@ -95,6 +97,8 @@ func (b *apiBatch) advance() {
 		b.copyNext()
 	case state.APIChange_DROP:
 		b.dropNext()
+	case state.APIChange_REVOKE:
+		b.revokeNext()
 	default:
 		b.returnNext()
 	}
@@ -136,12 +140,18 @@ func (b *apiBatch) followNext() {
 	case found == nil && b.change.GetCopiesFrom() != "":
 		b.begin(state.APIChange_COPY)
 		return
+	case found == nil && b.change.GetRevokes() && b.change.GetOld().IsOpen():
+		b.begin(state.APIChange_REVOKE)
+		return
 	case found == nil:
 		b.begin(state.APIChange_DONE)
 		return
 	}
 
 	old := b.change.GetOld()
+	if b.change.GetRevokes() {
+		b.revokeHolder(old, found.GetHolder())
+	}
 	b.followAudiences(old, b.api, found)
 	if asksForNewRole(old, b.api) {
 		b.applySubscriptionRole(b.api, found)
@@ -155,11 +165,28 @@ func (b *apiBatch) followNext() {
 // copyNext gives a new version a subscription of the earlier one.
 func (b *apiBatch) copyNext() {
 	found := b.takeNext(b.change.GetCopiesFrom())
-	if found == nil {
+	switch rest := b.change.GetNextSources(); {
+	case found == nil && len(rest) > 0:
+		b.change.CopiesFrom, b.change.NextSources = rest[0], rest[1:]
+		b.begin(state.APIChange_COPY)
+	case found == nil:
+		b.begin(state.APIChange_DONE)
+	default:
+		b.copyForChange(b.change, b.api, found)
+	}
+}
+
+// revokeNext ends the tokens that a client has for an open API. No record says who calls one.
+func (b *apiBatch) revokeNext() {
+	next := b.ListClients(b.api.GetTenant(), string(b.change.GetAfter()), 1)
+	if len(next) == 0 {
 		b.begin(state.APIChange_DONE)
 		return
 	}
-	b.copySubscription(found, b.api.GetName())
+
+	b.change.After = []byte(next[0].GetId())
+	b.work++
+	b.revokeHolder(b.change.GetOld(), subscription.OfClient(0, next[0].GetId()))
 }
 
 // dropNext deletes a subscription of a deleted API, so that a later one of its name has none. After the last, it frees the name.
@@ -177,6 +204,9 @@ func (b *apiBatch) dropNext() {
 
 	if !b.change.GetPurge() {
 		b.binSubscription(b.change.GetOld(), found)
+	}
+	for _, later := range b.change.GetAwaitingVersions() {
+		b.copyBlock(found, later)
 	}
 	b.revokeLeftBehind(b.change.GetOld(), b.api, found)
 	b.dropSubscription(found)
@@ -229,9 +259,12 @@ func (s step) catchUpWithAPIChange(old, next *state.Subscription) {
 		if change.GetApi() == changed.GetApi() && change.GetOld() != nil && old != nil {
 			api := s.API(changed.GetTenant(), changed.GetApi())
 			s.revokeLeftBehind(change.GetOld(), api, old)
+			if change.GetRevokes() {
+				s.revokeHolder(change.GetOld(), old.GetHolder())
+			}
 		}
 		if change.GetCopiesFrom() == changed.GetApi() && next.IsBlock() {
-			s.copySubscription(next, change.GetApi())
+			s.copyForChange(change, s.API(change.GetTenant(), change.GetApi()), next)
 		}
 	}
 }

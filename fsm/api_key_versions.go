@@ -13,14 +13,16 @@ import (
 // keysFollowVersions reports whether API keys have successors, and all of their subscriptions' scopes.
 func (s step) keysFollowVersions() bool { return s.Counters().Level >= 2 }
 
-// listSuccessors returns the later versions of a key's APIs to which its application is subscribed, sorted.
+// listSuccessors returns the later versions of a key's APIs to which its application is subscribed, sorted. A key with
+// at_subscriptions gets the other subscribed APIs in the same way.
 func (s step) listSuccessors(k *state.APIKey) (names []string) {
-	if len(k.GetApis()) == 0 || !s.keysFollowVersions() {
+	if k.IsForAll() || !s.keysFollowVersions() {
 		return nil
 	}
 
 	s.EachSubscriptionRule(k.GetTenant(), subscription.OfApplication("", k.GetApplication()), func(found *state.Subscription) {
-		if api := found.GetApi(); found.GetGranted() != nil && !slices.Contains(k.GetApis(), api) && s.descendsFromAPIsOf(k, api) {
+		api := found.GetApi()
+		if found.GetGranted() != nil && !slices.Contains(k.GetApis(), api) && (k.GetAtSubscriptions() || s.descendsFromAPIsOf(k, api)) {
 			names = append(names, api)
 		}
 	})

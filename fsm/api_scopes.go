@@ -118,7 +118,8 @@ func (s step) followSubscription(changed *state.Subscription) {
 	if scoped || changed.ScopeRule().Limited {
 		s.publishForeignKeys(tenant, changed.GetHolder())
 	}
-	if scoped || s.isLaterVersion(tenant, changed.GetApi()) {
+	if scoped || s.isLaterVersion(tenant, changed.GetApi()) ||
+		slices.ContainsFunc(s.listAPIKeys(tenant, id), (*state.APIKey).GetAtSubscriptions) {
 		s.updateAPIKeysOf(tenant, id)
 	}
 }

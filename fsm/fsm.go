@@ -220,6 +220,8 @@ type step struct {
 
 	isUndeletion bool // the command creates a record that comes back from the bin
 	isAPIBatch   bool // it takes a change of an API to a batch of subscribers
+
+	sparesOtherAPIs bool // see command.PutSubscription
 }
 
 // apply applies an entry to v. A step that cannot go on, such as after a failed read, unwinds to here, and nothing is written.

@@ -13,7 +13,7 @@ import (
 // rest on a subscription (ADR 25).
 
 // revokeUncovered ends the tokens that the subscription old covers, but next does not. One of them may be nil. A block or a narrowing
-// ends all tokens for the API's audiences, while the end of a subscription spares what another still gives.
+// ends all tokens for the API's audiences unless its command spares other APIs, as the end of a subscription always does.
 func (s step) revokeUncovered(old, next *state.Subscription) {
 	changed := cmp.Or(next, old)
 	api := s.API(changed.GetTenant(), changed.GetApi())
@@ -26,14 +26,35 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 		covered := next.Access().Covers(isSandbox) && !losesScopes(api, old, next)
 		switch {
 		case next.IsBlock() && !old.IsBlock():
-			s.revokeAudiences(changed, api.AudiencesInForce(), isSandbox)
+			s.revokeRestricted(api, old, next, isSandbox)
 		case !wasCovered, covered, rule.Decide(subscription.None, isSandbox) == subscription.Admitted:
 		case next.Access() == subscription.None:
 			s.revokeEnded(api, api.AudiencesInForce(), old, isSandbox)
 		default:
-			s.revokeAudiences(changed, api.AudiencesInForce(), isSandbox)
+			s.revokeRestricted(api, old, next, isSandbox)
 		}
 	}
+}
+
+// revokeRestricted ends the tokens of one key type after a block or a narrowing. old may be nil.
+func (s step) revokeRestricted(api *state.API, old, next *state.Subscription, isSandbox bool) {
+	if !s.sparesOtherAPIs {
+		s.revokeAudiences(next, api.AudiencesInForce(), isSandbox)
+		return
+	}
+
+	lost := old.ScopesAt(api)
+	if next.Access().Covers(isSandbox) {
+		lost = without(lost, next.ScopesAt(api))
+	}
+	s.revokeUnlessGiven(api, api.AudiencesInForce(), next, lost, isSandbox)
+}
+
+// revokeHolder ends all tokens that a holder has for the API's audiences.
+func (s step) revokeHolder(api *state.API, holder string) {
+	of := &state.Subscription{Tenant: api.GetTenant(), Holder: holder}
+	s.revokeAudiences(of, api.AudiencesInForce(), false)
+	s.revokeAudiences(of, api.AudiencesInForce(), true)
 }
 
 // revokeGivenUp ends the tokens that a subscriber has for the audiences which an API gives up, since no later block would reach them.
@@ -47,9 +68,14 @@ func (s step) revokeGivenUp(api *state.API, audiences []string, of *state.Subscr
 
 // revokeEnded ends the tokens of one key type that have one of the audiences, or a scope there, by no other API than this one.
 func (s step) revokeEnded(api *state.API, audiences []string, ended *state.Subscription, isSandbox bool) {
+	s.revokeUnlessGiven(api, audiences, ended, ended.ScopesAt(api), isSandbox)
+}
+
+// revokeUnlessGiven is revokeEnded for some scopes.
+func (s step) revokeUnlessGiven(api *state.API, audiences []string, ended *state.Subscription, scopes []string, isSandbox bool) {
 	caller := policy.CallerOfHolder(&s.View, ended.GetTenant(), ended.GetHolder(), isSandbox)
 	for _, audience := range audiences {
-		if keeps, lost := caller.KeepsAudience(audience, api.GetName(), ended.ScopesAt(api)); keeps {
+		if keeps, lost := caller.KeepsAudience(audience, api.GetName(), scopes); keeps {
 			s.revokeSubscribedScopes(ended, lost)
 		} else {
 			s.revokeAudiences(ended, []string{audience}, isSandbox)
@@ -65,10 +91,10 @@ func (s step) revokeAssignedScopes(api *state.API, old, next *state.Subscription
 	}
 
 	lost := slices.DeleteFunc(old.ScopesAt(api), func(scope string) bool { return !slices.Contains(api.GetAssignedScopes(), scope) })
-	switch {
-	case next.IsActive():
+	if next.IsActive() {
 		lost = without(lost, next.ScopesAt(api))
-	case !next.IsBlock():
+	}
+	if s.sparesOtherAPIs || !next.IsActive() && !next.IsBlock() {
 		caller := policy.CallerOfHolder(&s.View, old.GetTenant(), old.GetHolder(), !old.Access().Covers(false))
 		lost = slices.DeleteFunc(lost, func(scope string) bool { return caller.HasScopeBeside(api.GetName(), scope) })
 	}

@@ -109,6 +109,7 @@ func (s step) putSubscription(c *command.PutSubscription) command.Result {
 		return reject(command.Conflict)
 	}
 
+	s.sparesOtherAPIs = c.GetSparesOtherApis()
 	subscriptions.SettleDecision(api, old, next)
 	subscriptions.NoteGrant(api, old, next, c.GetActor(), s.now)
 

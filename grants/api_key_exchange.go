@@ -26,7 +26,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	if err != nil {
 		return err
 	}
-	api, err := chooseAPIOfKey(in, key)
+	api, err := chooseAPIOfKey(in, key, now)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, error) {
 
 // chooseAPIOfKey returns the API that the token is for, if a gateway would accept the key there. Of several versions with one
 // audience, it takes the first that does.
-func chooseAPIOfKey(in *Input, key *state.APIKey) (chosen *state.API, err error) {
+func chooseAPIOfKey(in *Input, key *state.APIKey, now int64) (chosen *state.API, err error) {
 	errNotNamed := oauth.InvalidTarget.With("name the API that the token is for; send its audience in resource")
 	names := listAPIsOfKey(in, key)
 	if len(names) == 0 {
@@ -130,7 +130,7 @@ func chooseAPIOfKey(in *Input, key *state.APIKey) (chosen *state.API, err error)
 		switch api, err := in.View.API(in.Tenant.GetId(), name); {
 		case err != nil:
 			return nil, err
-		case api == nil, !in.View.AdmitsAPIKey(api, key):
+		case api == nil, api.HasEnded(now), !in.View.AdmitsAPIKey(api, key):
 		case chosen == nil:
 			chosen = api
 		case !oauth.ShareAudience(chosen.GetAudience(), api.GetAudience()):
@@ -146,8 +146,8 @@ func chooseAPIOfKey(in *Input, key *state.APIKey) (chosen *state.API, err error)
 // listAPIsOfKey returns the key's only API, or else those whose audience the request names, or else those that the client stands for.
 // A key that was made for one API gets a token for a successor if the request names an audience, or if that API admits it no more.
 func listAPIsOfKey(in *Input, key *state.APIKey) (names []string) {
-	if len(key.OnlyAPIs()) == 1 {
-		return key.GetApis()
+	if only := key.OnlyAPIs(); len(only) == 1 {
+		return only
 	}
 	if len(key.GetApis()) == 1 && len(in.Audience) == 0 {
 		if api, _ := in.View.API(in.Tenant.GetId(), key.GetApis()[0]); api != nil && in.View.AdmitsAPIKey(api, key) {

@@ -128,6 +128,7 @@ func (x *tokenRequest) findCaller() (_ *policy.Caller, err error) {
 	if x.caller == nil {
 		holder := policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
 		holder.RootClient = x.out.RootClient
+		holder.Sunsets = x.in.sunsets
 		x.caller, err = holder.Caller()
 	}
 	return x.caller, err

@@ -19,12 +19,13 @@ type audiencePolicy struct {
 	client     *state.Client
 	issuer     string
 	rootClient string // see Decision.RootClient
+	sunsets    policy.Sunsets
 	// mayHaveRoot means that the request is a token exchange whose subject token has not been read yet.
 	mayHaveRoot bool
 }
 
 func (in *Input) audiencePolicy() audiencePolicy {
-	return audiencePolicy{v: in.View, tenant: in.Tenant, client: in.Client, issuer: in.Issuer}
+	return audiencePolicy{v: in.View, tenant: in.Tenant, client: in.Client, issuer: in.Issuer, sunsets: in.sunsets}
 }
 
 // audienceSource names the setting from which a default audience comes.
@@ -160,6 +161,7 @@ func (p *audiencePolicy) standsFor(name, audience string) (found bool) {
 func (p *audiencePolicy) holder() policy.Holder {
 	holder := policy.ForClient(p.v, p.tenant, p.client)
 	holder.RootClient = p.rootClient
+	holder.Sunsets = p.sunsets
 	return holder
 }
 

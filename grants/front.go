@@ -55,7 +55,7 @@ func (p *Pipeline) issueImplicit(
 		return err
 	}
 	audience := a.GetResources()
-	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Audience: audience}}
+	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Audience: audience, sunsets: p.sunsets}}
 	x.out = Decision{
 		Subject: a.GetSubject(), Scope: a.GetScope(), Audience: audience, Grant: a.GetGrant(),
 		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: tokenKinds, head: v.Head(),

@@ -22,6 +22,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/pending"
 	"github.com/keyraft/keyraft/identity"
@@ -70,7 +71,8 @@ type Input struct {
 	inOutage      bool              // the request is decided in outage mode
 	isAdmitted    bool              // the APIs in Audience admit the client by its own subscriptions, on View
 
-	assertions []*assertion // the third parties' tokens that the grant has accepted
+	sunsets    policy.Sunsets // nil where no token is made
+	assertions []*assertion   // the third parties' tokens that the grant has accepted
 }
 
 // isPublic reports whether the request came without client authentication.

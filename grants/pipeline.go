@@ -24,6 +24,7 @@ type Pipeline struct {
 	used   usedIssuers
 
 	clientMarkers clientMarkers
+	sunsets       *sunsets
 
 	reusable    *tokens.Reusable
 	unconfirmed confirmations
@@ -73,6 +74,7 @@ func New(cfg Config) (*Pipeline, error) {
 		}
 		p.grants[string(g.Type())] = g
 	}
+	p.sunsets = &sunsets{nowUnix: p.nowUnix}
 	p.clientMarkers.Max = maxCachedMarkers
 	p.clientMarkers.Weigh = func(key clientScope, entries []string) int {
 		return len(key.client) + len(key.scope) + len(key.secret) + markerSize*(len(entries)+2)

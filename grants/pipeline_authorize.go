@@ -49,7 +49,7 @@ func (p *Pipeline) readInput(
 		return err
 	}
 
-	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer}
+	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer, sunsets: p.sunsets}
 	policy.mayHaveRoot = grant.Type() == oauth.GrantTokenExchange
 	var audience []string
 	if !asksForIDJAG(grant, req.Form) { // its targets belong to another server
@@ -61,7 +61,7 @@ func (p *Pipeline) readInput(
 	x.in = Input{
 		View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form,
 		workload: x.auth.Workload, withoutClient: x.withoutClient, namedBy: x.namedBy,
-		inOutage: outage.IsActive(ctx), isAdmitted: !policy.mayHaveRoot,
+		inOutage: outage.IsActive(ctx), isAdmitted: !policy.mayHaveRoot, sunsets: p.sunsets,
 	}
 	x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x)
 	return err

@@ -32,6 +32,7 @@ func (p *Pipeline) PreviewTokens(
 	}
 
 	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: scope, Form: audienceForm(nil)}}
+	x.in.sunsets = p.sunsets
 	if user != nil {
 		err = p.assumeLogin(x, user)
 	} else {

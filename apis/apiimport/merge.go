@@ -26,6 +26,7 @@ type Import struct {
 	Baseline         []byte            // from the last import of this API
 	Chosen           map[string]string // settings that replace both the stored ones and the document's, unless they are ""
 	Overwrite        bool              // the document replaces all operations, and each setting that it has
+	Earlier          *EarlierVersion   // of an API that the document creates as a new version, or nil
 }
 
 // Merged is the API after an import.
@@ -101,6 +102,13 @@ func Merge(in Import) Merged {
 	}
 
 	m.mergeOperations(in)
+	if in.Earlier != nil {
+		m.keepRestrictions(in.Earlier)
+	}
+	if len(m.Operations) == 0 { // that would allow every path
+		m.Operations = []match.Operation{{Path: "/*", Closed: true}}
+	}
+
 	slices.Sort(m.next)
 	m.Baseline = []byte(strings.Join(m.next, ""))
 	return m.Merged
@@ -140,10 +148,6 @@ func (m *merger) mergeOperations(in Import) {
 		if operation.Path != "" {
 			m.Operations = append(m.Operations, operation)
 		}
-	}
-
-	if len(m.Operations) == 0 { // that would allow every path
-		m.Operations = []match.Operation{{Path: "/*", Closed: true}}
 	}
 }
 

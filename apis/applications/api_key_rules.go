@@ -27,6 +27,8 @@ type APIKeyInput struct {
 	Scopes   []string // nil: those that the application has at its APIs, now and later
 	Networks []string // addresses or CIDR networks; empty: every address
 	Lifetime int64    // seconds; 0: the key never expires
+
+	AtSubscriptions bool // beside APIs, it works at all to which the application is subscribed
 }
 
 // KeyApplicant is an application for which a developer may create API keys.
@@ -170,6 +172,7 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 	key := &state.APIKey{
 		Tenant: dev.Tenant, Application: application, Name: in.Name, Apis: sortedSet(in.APIs), Scopes: sortedSet(in.Scopes),
 		AllScopes: in.Scopes == nil, Networks: networks, Sandbox: in.KeyType == Sandbox, Approved: applicant.isApproving(), Lifetime: in.Lifetime,
+		AtSubscriptions: in.AtSubscriptions,
 	}
 	ofAPIs, err := applicant.checkAPIs(key)
 	if err != nil {

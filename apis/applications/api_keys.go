@@ -105,7 +105,8 @@ func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, dev *Developer,
 	k := &state.APIKey{
 		Tenant: dev.Tenant, Application: application, Name: old.GetName(), Apis: old.GetApis(), AllScopes: old.GetAllScopes(),
 		Networks: old.GetNetworks(), Sandbox: old.GetSandbox(), Approved: old.GetApproved(), Lifetime: old.GetLifetime(), Replaces: id,
-		Successors: old.GetSuccessors(), // those behind a deleted version could not be found again
+		AtSubscriptions: old.GetAtSubscriptions(),
+		Successors:      old.GetSuccessors(), // those behind a deleted version could not be found again
 	}
 	if !k.GetAllScopes() {
 		k.Scopes = old.GetScopes()
@@ -294,6 +295,8 @@ type APIKeyInfo struct {
 	CreatedAt   int64    `json:"created_at"`
 	ExpiresAt   int64    `json:"expires_at,omitempty"`
 	LastUsedAt  int64    `json:"last_used_at,omitempty"` // DescribeAPIKey leaves it to the caller
+
+	AtSubscriptions bool `json:"at_subscriptions,omitempty"`
 }
 
 // DescribeAPIKey returns the JSON form of k at the given time.
@@ -302,7 +305,7 @@ func DescribeAPIKey(v *state.View, k *state.APIKey, now time.Time) APIKeyInfo {
 		ID: k.GetId(), Name: k.GetName(), Application: k.GetApplication(), APIs: append([]string{}, k.GetApis()...), State: "active",
 		KeyType: subscription.KeyType(k.GetSandbox()), AllScopes: k.GetAllScopes(), Successors: k.GetSuccessors(),
 		Scopes: append([]string{}, k.GrantedScopes()...), Withheld: k.GetWithheld(), Networks: append([]string{}, k.GetNetworks()...),
-		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(),
+		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), AtSubscriptions: k.GetAtSubscriptions(),
 	}
 	if k.GetExpiresAt() != 0 && now.Unix() >= k.GetExpiresAt() {
 		info.State = "expired"
@@ -328,7 +331,7 @@ func findSuspension(v *state.View, k *state.APIKey) string {
 		api, err := v.API(k.GetTenant(), name)
 		return api != nil && err == nil && v.AdmitsAPIKey(api, k)
 	}
-	if len(k.GetApis()) > 0 && !slices.ContainsFunc(k.OnlyAPIs(), admitsKey) {
+	if !k.IsForAll() && !slices.ContainsFunc(k.OnlyAPIs(), admitsKey) {
 		return "apis"
 	}
 	return ""

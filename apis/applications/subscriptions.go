@@ -71,6 +71,10 @@ type SubscriptionInfo struct {
 
 	Warnings []string `json:"warnings,omitempty"` // not in lists
 
+	// Only for those who decide about it.
+	NotBlockedAt  []string       `json:"not_blocked_at,omitempty"` // the versions of its API at which a block does not hold
+	OtherVersions []OtherVersion `json:"other_versions,omitempty"`
+
 	Generation uint64 `json:"generation"` // the number in the ETag
 	CreatedAt  int64  `json:"created_at"`
 	UpdatedAt  int64  `json:"updated_at"`
@@ -176,9 +180,13 @@ func DescribeGrant(s *state.Subscription) (grantedBy, approver string, at int64)
 	return "rule", "", at / 1000
 }
 
+func subscriptionID(s *state.Subscription) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(s.Name()))
+}
+
 // DescribeSubscriber is DescribeSubscription for only the members that say whose subscription it is.
 func DescribeSubscriber(v *state.View, s *state.Subscription) SubscriptionInfo {
-	info := SubscriptionInfo{ID: base64.RawURLEncoding.EncodeToString([]byte(s.Name())), API: s.GetApi()}
+	info := SubscriptionInfo{ID: subscriptionID(s), API: s.GetApi()}
 	if info.SharedBy, info.Application = subscription.ApplicationIn(s.GetHolder()); info.Application != "" {
 		app, _ := v.Application(cmp.Or(info.SharedBy, s.GetTenant()), info.Application) // the ID will do
 		info.ApplicationName = app.GetName()
@@ -226,9 +234,18 @@ func (s *Service) ListSubscriptions(v *state.View, dev *Developer, application s
 	if err != nil {
 		return nil, err
 	}
-	all := func(*state.Subscription) bool { return true }
-	found, _, err := v.FindSubscriptions(dev.Tenant, "", app.HolderIn(dev.Tenant), state.Query{Limit: math.MaxInt}, all)
-	return found, err
+
+	// A block that has come from another version must not tell her of one that she cannot find.
+	viewer := NewViewer(v, dev)
+	isShown := func(s *state.Subscription) bool {
+		if s.Terms() != nil {
+			return true
+		}
+		api, _ := v.API(dev.Tenant, s.GetApi()) // a failed read shows it
+		return api == nil || viewer.Sees(api)
+	}
+	found, _, err := v.FindSubscriptions(dev.Tenant, "", app.HolderIn(dev.Tenant), state.Query{Limit: math.MaxInt}, isShown)
+	return found, cmp.Or(err, viewer.Err())
 }
 
 // GetSubscription returns a subscription of one of the developer's applications. The error is command.NotFound for any other.
@@ -334,7 +351,29 @@ func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return command.Result{}, err
 	}
+	return s.unsubscribe(ctx, dev, old)
+}
 
+// LeaveAllVersions is Unsubscribe at every version of the subscription's API. Blocks at the others stay.
+func (s *Service) LeaveAllVersions(ctx context.Context, v *state.View, dev *Developer, id string) (command.Result, error) {
+	old, err := s.GetSubscription(v, dev, id)
+	if err != nil {
+		return command.Result{}, err
+	}
+	others, err := NewLines(v, dev.Tenant).SubscriptionsBeside(old)
+	if err != nil {
+		return command.Result{}, err
+	}
+
+	for _, other := range slices.DeleteFunc(others, (*state.Subscription).IsBlock) { // first, so that a retry finds the rest
+		if result, err := s.unsubscribe(command.WithoutKey(ctx), dev, other); err != nil && !errors.Is(err, command.NotFound) {
+			return result, err
+		}
+	}
+	return s.unsubscribe(ctx, dev, old)
+}
+
+func (s *Service) unsubscribe(ctx context.Context, dev *Developer, old *state.Subscription) (command.Result, error) {
 	deletion := &command.DeleteSubscription{Tenant: dev.Tenant, Api: old.GetApi(), Holder: old.GetHolder(), BySubscriber: true}
 	result, err := s.cfg.Propose(ctx, deletion)
 	if err != nil {

@@ -272,6 +272,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/AskNewScopes'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+        - {name: revoke, in: query, description: 'With `enabled: false`: revoke the tokens for its audiences, which may serve other APIs too. Needs feature level 3', schema: {type: boolean}}
       requestBody:
         required: true
         content:
@@ -304,6 +305,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/AskNewScopes'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+        - {name: revoke, in: query, description: 'With `enabled: false`: revoke the tokens for its audiences, which may serve other APIs too. Needs feature level 3', schema: {type: boolean}}
       requestBody:
         required: true
         content:
@@ -653,7 +655,8 @@ components:
           public_docs: {type: boolean, description: 'Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners`'}
           deprecated: {type: boolean, description: 'It takes no new subscribers, and tells its callers so. A sunset needs this'}
           sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
-          succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
+          succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its grants and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
+          left_out: {type: array, items: {type: string}, description: 'The subscribers whose grants are not copied, each as `application/ID` or `client/KEY-MANAGER/ID`'}
           address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
           backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
           sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Or `proxy`, if another proxy or the backend behind it tells them from production by their key type. Without it, gateways refuse them'}

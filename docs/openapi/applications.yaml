@@ -887,6 +887,7 @@ components:
       type: object
       properties:
         apis: {type: array, maxItems: 32, items: {type: string}, description: 'Names of the only APIs at which the API key works. By default, it works at all that admit the application, now and later'}
+        at_subscriptions: {type: boolean, description: 'Beside `apis`, it works at every API to which the application is subscribed, now and later, and at no other. Needs feature level 3'}
         name: {type: string, description: Where the API key is used}
         key_sha256: {type: string, description: 'Imports the key of another gateway that has this SHA-256, in hex. Only an administrator may. The answer then has no key, and does not wait for gateways'}
         scopes: {type: array, maxItems: 100, items: {type: string}, description: 'By default, the API key has the scopes of the application''s subscriptions, and follows them. At an open API that it names, it has all that the application may have'}
@@ -912,7 +913,8 @@ components:
           suspended_by: {type: string, enum: [application, owner, tenant, apis], description: 'Why it is suspended. The `application` is disabled; it has no group and its `owner` is disabled or deleted; the `tenant` allows no API keys; or all `apis` that it names refuse it'}
           scopes: {type: array, items: {type: string}}
           all_scopes: {type: boolean, description: True if it names none and follows the subscriptions}
-          successors: {type: array, items: {type: string}, description: 'The later versions of `apis` at which it works too, because the application is subscribed to them'}
+          successors: {type: array, items: {type: string}, description: 'The later versions of `apis` at which it works too, because the application is subscribed to them. With `at_subscriptions`, all other subscribed APIs'}
+          at_subscriptions: {type: boolean}
           withheld_scopes: {type: array, items: {type: string}, description: Scopes of the API key that the application may not have at present}
           networks: {type: array, items: {type: string}}
           created_at: {type: integer, format: int64}

@@ -66,7 +66,7 @@ paths:
       operationId: createSubscription
       tags: [Subscriptions]
       summary: Subscribe an application or a client, or block it
-      description: A block also works for a subscription or a request that exists, and changes nothing else of it.
+      description: A block holds for all versions of the API. It also works for a subscription, a request or a block that exists, and changes nothing else of it.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -76,6 +76,7 @@ paths:
         - {name: ignore_deprecation, in: query, description: 'For a migration: the holder has this subscription in another system, so a deprecated API takes it', schema: {type: boolean}}
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+        - $ref: '#/components/parameters/ThisVersion'
       requestBody:
         required: true
         content:
@@ -100,6 +101,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/Id'
+        - {name: other_versions, in: query, description: Add the member `other_versions`, schema: {type: boolean}}
       responses:
         '200':
           description: The subscription
@@ -113,7 +115,7 @@ paths:
       tags: [Subscriptions]
       summary: Change what a subscription grants, block it, or decline its request
       description: |-
-        Members that are left out stay as they are, and so does a request for more.
+        Members that are left out stay as they are, and so does a request for more. A block, and its end, count for all versions of the API.
         The tokens for the API's audience that it no longer covers are revoked.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
@@ -125,6 +127,8 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Timeout'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+        - $ref: '#/components/parameters/ThisVersion'
+        - $ref: '#/components/parameters/AllVersions'
       requestBody:
         required: true
         content:
@@ -153,6 +157,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Timeout'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+        - $ref: '#/components/parameters/AllVersions'
       responses:
         '200':
           description: The receipt, if one was requested
@@ -203,7 +208,7 @@ paths:
       operationId: unblockSubscription
       tags: [Subscriptions]
       summary: Lift a block
-      description: What was granted counts again, and what was asked waits again. A subscription that has neither is deleted.
+      description: It ends at all versions of the API. What was granted counts again, and what was asked waits again. A subscription that has neither is deleted.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -214,6 +219,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Timeout'
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+        - $ref: '#/components/parameters/ThisVersion'
       responses:
         '200':
           description: The subscription or, if it is deleted, the receipt that was requested
@@ -336,6 +342,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/DryRun'
         - $ref: 'common.yaml#/components/parameters/WaitGateways'
         - $ref: 'common.yaml#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/AllVersions'
       responses:
         '200':
           description: The receipt, if one was requested
@@ -371,6 +378,9 @@ paths:
         <<: *read-problems
 
 components:
+  parameters:
+    ThisVersion: {name: this_version, in: query, description: 'A block, or its end, counts only for this version of the API', schema: {type: boolean}}
+    AllVersions: {name: all_versions, in: query, description: "Do the same to the subscriber's grants at the API's other versions", schema: {type: boolean}}
   schemas:
     AccessReport:
       type: object
@@ -449,6 +459,18 @@ components:
         role: {type: string, description: "Nobody has approved it. It is active while the application's owner has this role"}
         plan: {type: string, description: "The approver's pick. It counts while the API offers it"}
         effective_plan: {$ref: 'plans.yaml#/components/schemas/PlanLimits'}
+        not_blocked_at: {type: array, items: {type: string}, description: 'Of a block, for those who decide about it: the other versions of its API at which it does not hold'}
+        other_versions:
+          type: array
+          description: On request, what its holder has at the other versions of its API
+          items:
+            type: object
+            required: [id, api, state]
+            properties:
+              id: {type: string}
+              api: {type: string}
+              state: {type: string, enum: [requested, declined, active, blocked]}
+              later: {type: boolean, description: That version stems from this one}
         generation: {type: integer, format: int64, description: 'The version number in the ETag. Send it as `If-Match` to decide about the version that you have seen'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
@@ -456,7 +478,7 @@ components:
         head: {type: integer, format: int64}
         receipt: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/Confirmation'}}
         complete: {type: boolean}
-        warnings: {type: array, items: {type: string}, description: 'Not in lists. What to ask for if a plain token is not for the API, and after an approval the keys at other servers that are not ready for it'}
+        warnings: {type: array, items: {type: string}, description: 'Not in lists. What to ask for if a plain token is not for the API, and after a change the versions that it has not reached, and the keys at other servers that are not ready for it'}
 
     Requester:
       type: object
@@ -489,6 +511,7 @@ components:
         plan: {type: string, description: "One of the API's plans. Without it, the subscription follows the API's default"}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes. The default is `all_scopes`"}
         all_scopes: {type: boolean, description: 'Instead of `scopes`: all that the API has now and are not `assigned_only`'}
+        except_versions: {type: array, items: {type: string}, description: 'Other versions of the API that a block, or its end, does not reach'}
 
     SubscriptionApproval:
       type: object
@@ -508,4 +531,5 @@ components:
         plan: {$ref: '#/components/schemas/SubscriptionApproval/properties/plan'}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes, in place of its present ones"}
         all_scopes: {$ref: '#/components/schemas/SubscriptionMembers/properties/all_scopes'}
+        except_versions: {$ref: '#/components/schemas/SubscriptionMembers/properties/except_versions'}
 

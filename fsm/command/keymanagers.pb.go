@@ -235,8 +235,12 @@ type PutAPI struct {
 	GrantedScopes  []string                `protobuf:"bytes,1500,rep,name=granted_scopes,json=grantedScopes,proto3" json:"granted_scopes,omitempty"`
 	WithheldScopes []string                `protobuf:"bytes,1501,rep,name=withheld_scopes,json=withheldScopes,proto3" json:"withheld_scopes,omitempty"`
 	Documentation  *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"` // if it is missing, the stored one stays
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// A new version gets only grants and blocks, and the blocks also past a version that is deleted or has yet to get its own. A circle of
+	// versions is a Conflict.
+	CopiesDecisions bool `protobuf:"varint,1400,opt,name=copies_decisions,json=copiesDecisions,proto3" json:"copies_decisions,omitempty"`
+	Revokes         bool `protobuf:"varint,1401,opt,name=revokes,proto3" json:"revokes,omitempty"` // the tokens for its audiences end
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PutAPI) Reset() {
@@ -360,14 +364,29 @@ func (x *PutAPI) GetDocumentation() *state.APIDocumentation {
 	return nil
 }
 
+func (x *PutAPI) GetCopiesDecisions() bool {
+	if x != nil {
+		return x.CopiesDecisions
+	}
+	return false
+}
+
+func (x *PutAPI) GetRevokes() bool {
+	if x != nil {
+		return x.Revokes
+	}
+	return false
+}
+
 // DeleteAPI deletes an API. Its generation must equal expect, unless expect is 0.
 type DeleteAPI struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Expect        uint64                 `protobuf:"varint,3,opt,name=expect,proto3" json:"expect,omitempty"`
-	DeletedBy     string                 `protobuf:"bytes,4,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"` // see keyraft.state.v1.BinEntry
-	Purge         bool                   `protobuf:"varint,5,opt,name=purge,proto3" json:"purge,omitempty"`                         // it does not go to the bin
+	DeletedBy     string                 `protobuf:"bytes,4,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`              // see keyraft.state.v1.BinEntry
+	Purge         bool                   `protobuf:"varint,5,opt,name=purge,proto3" json:"purge,omitempty"`                                      // it does not go to the bin
+	LeavesBlocks  bool                   `protobuf:"varint,1400,opt,name=leaves_blocks,json=leavesBlocks,proto3" json:"leaves_blocks,omitempty"` // to the later versions that have yet to get its subscribers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -433,6 +452,13 @@ func (x *DeleteAPI) GetDeletedBy() string {
 func (x *DeleteAPI) GetPurge() bool {
 	if x != nil {
 		return x.Purge
+	}
+	return false
+}
+
+func (x *DeleteAPI) GetLeavesBlocks() bool {
+	if x != nil {
+		return x.LeavesBlocks
 	}
 	return false
 }
@@ -509,7 +535,7 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x05purge\x18\x06 \x01(\bR\x05purge:\r\x88\xb5\x18]\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01\"p\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
 	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\x8c\x04\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\xd3\x04\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
@@ -525,14 +551,20 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x0ehas_credential\x18\xf0\x01 \x01(\bR\rhasCredential\x12&\n" +
 	"\x0egranted_scopes\x18\xdc\v \x03(\tR\rgrantedScopes\x12(\n" +
 	"\x0fwithheld_scopes\x18\xdd\v \x03(\tR\x0ewithheldScopes\x12H\n" +
-	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\t\x88\xb5\x18_\x92\xb5\x18\x01\x05\"\x93\x01\n" +
+	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation\x12*\n" +
+	"\x10copies_decisions\x18\xf8\n" +
+	" \x01(\bR\x0fcopiesDecisions\x12\x19\n" +
+	"\arevokes\x18\xf9\n" +
+	" \x01(\bR\arevokes:\t\x88\xb5\x18_\x92\xb5\x18\x01\x05\"\xb9\x01\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x1d\n" +
 	"\n" +
 	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\x12\x14\n" +
-	"\x05purge\x18\x05 \x01(\bR\x05purge:\r\x88\xb5\x18`\x92\xb5\x18\x01\x05\xa0\xb5\x18\x01\"Q\n" +
+	"\x05purge\x18\x05 \x01(\bR\x05purge\x12$\n" +
+	"\rleaves_blocks\x18\xf8\n" +
+	" \x01(\bR\fleavesBlocks:\r\x88\xb5\x18`\x92\xb5\x18\x01\x05\xa0\xb5\x18\x01\"Q\n" +
 	"\x11ContinueAPIChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api:\x12\x88\xb5\x18\x89\x01\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\xa8\xb5\x18\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"

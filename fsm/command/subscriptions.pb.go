@@ -151,6 +151,7 @@ type PutSubscription struct {
 	Expect            uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	IgnoreDeprecation bool                   `protobuf:"varint,3,opt,name=ignore_deprecation,json=ignoreDeprecation,proto3" json:"ignore_deprecation,omitempty"` // the holder is no new subscriber, but comes along from another system
 	Actor             string                 `protobuf:"bytes,460,opt,name=actor,proto3" json:"actor,omitempty"`                                                 // as the audit log names her; "": a grant is not noted
+	SparesOtherApis   bool                   `protobuf:"varint,1400,opt,name=spares_other_apis,json=sparesOtherApis,proto3" json:"spares_other_apis,omitempty"`  // a narrowing or a block ends no token that another API with the audience still gives
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -211,6 +212,13 @@ func (x *PutSubscription) GetActor() string {
 		return x.Actor
 	}
 	return ""
+}
+
+func (x *PutSubscription) GetSparesOtherApis() bool {
+	if x != nil {
+		return x.SparesOtherApis
+	}
+	return false
 }
 
 // DeleteSubscription deletes a subscription. Its generation must equal expect, unless expect is 0.
@@ -305,12 +313,14 @@ const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1c\n" +
 	"\trequester\x18\b \x01(\tR\trequester\x12\x18\n" +
 	"\amessage\x18\t \x01(\tR\amessage\x12\x1b\n" +
-	"\x05actor\x18\xcc\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x05actor:\t\x88\xb5\x18x\x92\xb5\x18\x01\x06\"\xc4\x01\n" +
+	"\x05actor\x18\xcc\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x05actor:\t\x88\xb5\x18x\x92\xb5\x18\x01\x06\"\xf1\x01\n" +
 	"\x0fPutSubscription\x12B\n" +
 	"\fsubscription\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12-\n" +
 	"\x12ignore_deprecation\x18\x03 \x01(\bR\x11ignoreDeprecation\x12\x1b\n" +
-	"\x05actor\x18\xcc\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x05actor:\t\x88\xb5\x18y\x92\xb5\x18\x01\x05\"\xa2\x01\n" +
+	"\x05actor\x18\xcc\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x05actor\x12+\n" +
+	"\x11spares_other_apis\x18\xf8\n" +
+	" \x01(\bR\x0fsparesOtherApis:\t\x88\xb5\x18y\x92\xb5\x18\x01\x05\"\xa2\x01\n" +
 	"\x12DeleteSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +

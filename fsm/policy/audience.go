@@ -21,6 +21,14 @@ type APIRefusal struct {
 // isDormant is the verdict of an API that takes none of our tokens at present.
 const isDormant subscription.Verdict = "api_disabled"
 
+// hasEnded is the verdict of an API whose sunset has come.
+const hasEnded subscription.Verdict = "api_sunset"
+
+// Sunsets tells the APIs whose sunset has come. The state machine has none, since no write marks that moment.
+type Sunsets interface {
+	HasEnded(v *state.View, tenant string, api *state.AudienceRule) bool
+}
+
 // Error says what to do next.
 func (r *APIRefusal) Error() string {
 	name := r.API
@@ -32,6 +40,8 @@ func (r *APIRefusal) Error() string {
 		return fmt.Sprintf("the subscription to the API %.100s is blocked; ask its developer", name)
 	case isDormant:
 		return fmt.Sprintf("the API %.100s is disabled, or takes only the tokens of other key managers; ask its developer", name)
+	case hasEnded:
+		return fmt.Sprintf("the API %.100s has ended at its sunset; move to its newest version, or ask its developer", name)
 	case subscription.NoSandbox:
 		return fmt.Sprintf("the API %.100s has no sandbox; use a production key", name)
 	}
@@ -46,6 +56,12 @@ type Caller struct {
 	v      *state.View
 	tenant string
 	own    string // the holder that the caller itself belongs to, and not one whose token it has exchanged
+
+	sunsets Sunsets // may be nil
+}
+
+func (c *Caller) hasEnded(api *state.AudienceRule) bool {
+	return c.sunsets != nil && c.sunsets.HasEnded(c.v, c.tenant, api)
 }
 
 // CallerOf returns the caller for an application's keys of one type, in its own tenant or in one that it is shared with.
@@ -67,7 +83,7 @@ func CallerOfClient(v *state.View, ref state.ClientRef) (*Caller, error) {
 
 // Caller returns whose subscriptions count for the holder's tokens. It fails only if the store cannot be read.
 func (h *Holder) Caller() (*Caller, error) {
-	c := &Caller{v: h.v, tenant: h.tenant.GetId()}
+	c := &Caller{v: h.v, tenant: h.tenant.GetId(), sunsets: h.Sunsets}
 	if h.client != nil {
 		if err := c.addClient(state.ClientRef{Tenant: c.tenant, ID: h.client.GetId()}, h.client); err != nil {
 			return nil, err
@@ -121,9 +137,13 @@ func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 // caller. Gateways then decide for each API. isOffered is true if one admits her. Any other error is a failed read.
 func (c *Caller) CheckAudience(audience string) (isOffered bool, err error) {
 	c.v.EachAudienceRule(c.tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
-		if api.GetDormant() {
+		if api.GetDormant() || c.hasEnded(api) {
+			refusal := &APIRefusal{API: api.GetApi(), Verdict: hasEnded, isHidden: api.GetHidden()}
+			if api.GetDormant() {
+				refusal.Verdict = isDormant
+			}
 			if err == nil { // another API's reason says more
-				err = &APIRefusal{API: api.GetApi(), Verdict: isDormant, isHidden: api.GetHidden()}
+				err = refusal
 			}
 			return true
 		}

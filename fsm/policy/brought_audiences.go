@@ -163,7 +163,7 @@ func (c *Caller) eachSubscription(fn func(*state.Subscription) bool) bool {
 }
 
 func (c *Caller) isAdmittedBy(api *state.AudienceRule) bool {
-	return c.CheckAPI(api.GetApi(), api.Rule()) == nil
+	return c.CheckAPI(api.GetApi(), api.Rule()) == nil && !c.hasEnded(api)
 }
 
 // usesScopeBeyond reports whether an enabled API counts for the caller an item of scope that is not in kept.

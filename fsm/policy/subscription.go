@@ -271,7 +271,7 @@ func (c *Caller) NarrowScope(audience, scope string) string {
 func (c *Caller) hasScopeFor(audience, name string) (has bool) {
 	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
 		has = !api.GetDormant() && c.v.ScopesOfAPI(c.tenant, api.GetApi()).HasScope(name) &&
-			c.CountsScope(api.GetApi(), name) && c.CheckAPI(api.GetApi(), api.Rule()) == nil
+			c.CountsScope(api.GetApi(), name) && c.isAdmittedBy(api)
 		return !has
 	})
 	return has

@@ -54,6 +54,15 @@ func listSuccessions(scan scanner, tenant string) (all []succession, err error) 
 	return all, err
 }
 
+// EachSuccession calls fn for the tenant's APIs that succeed another, with what EarlierVersion returns. It reads from disk.
+func (v *View) EachSuccession(tenant string, fn func(later, earlier string)) error {
+	all, err := listSuccessions(v.db.Scan, tenant)
+	for _, s := range all {
+		fn(s.later, s.earlier)
+	}
+	return err
+}
+
 // APIsLinkedTo returns the APIs that have this name in succeeds, or as their earlier version.
 func (b *Batch) APIsLinkedTo(tenant, name string) (apis []*API) {
 	for _, s := range must(listSuccessions(b.w.Scan, tenant)) {

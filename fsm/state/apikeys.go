@@ -85,7 +85,15 @@ func (k *APIKey) Marker() string { return SourceMarker("", "API key", k.GetId())
 
 // IsFor reports whether the key was made for all APIs, for this one, or for an earlier version from which it has followed.
 func (k *APIKey) IsFor(api string) bool {
-	return len(k.GetApis()) == 0 || slices.Contains(k.GetApis(), api) || slices.Contains(k.GetSuccessors(), api)
+	return k.IsForAll() || slices.Contains(k.GetApis(), api) || slices.Contains(k.GetSuccessors(), api)
+}
+
+// IsForAll reports whether the key works at every API that admits its application.
+func (k *APIKey) IsForAll() bool { return len(k.GetApis()) == 0 && !k.GetAtSubscriptions() }
+
+// IsForNone reports whether the key waits for its application's first subscription.
+func (k *APIKey) IsForNone() bool {
+	return !k.IsForAll() && len(k.GetApis())+len(k.GetSuccessors()) == 0
 }
 
 // OnlyAPIs returns the APIs that the key names, followed by their successors at which it works. It is empty for a key for all APIs.

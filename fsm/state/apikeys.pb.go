@@ -25,21 +25,22 @@ const (
 
 // APIKey is a secret with which an application calls the APIs that admit it. Revoking a key deletes its record.
 type APIKey struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Id          string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`     // the first characters of the hash, in hex
-	Hash        []byte                 `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"` // see match.APIKeyHash
-	Salt        []byte                 `protobuf:"bytes,4,opt,name=salt,proto3" json:"salt,omitempty"` // lets a retry with the same Idempotency-Key derive the key again
-	Name        string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
-	Application string                 `protobuf:"bytes,6,opt,name=application,proto3" json:"application,omitempty"`
-	Apis        []string               `protobuf:"bytes,7,rep,name=apis,proto3" json:"apis,omitempty"`                             // names of the only APIs at which it works; empty: all
-	Scopes      []string               `protobuf:"bytes,8,rep,name=scopes,proto3" json:"scopes,omitempty"`                         // that the developer asked for
-	AllScopes   bool                   `protobuf:"varint,9,opt,name=all_scopes,json=allScopes,proto3" json:"all_scopes,omitempty"` // she has named none, so the state machine keeps scopes at what the application has at its APIs
-	Networks    []string               `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`                    // CIDR; empty: every address
-	Sandbox     bool                   `protobuf:"varint,11,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
-	Approved    bool                   `protobuf:"varint,12,opt,name=approved,proto3" json:"approved,omitempty"` // an administrator has made it for an application without an owner
-	Lifetime    int64                  `protobuf:"varint,13,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // seconds; 0: the key never expires
-	Replaces    string                 `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`  // id of the key that was revoked when this key was created
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id              string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`     // the first characters of the hash, in hex
+	Hash            []byte                 `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"` // see match.APIKeyHash
+	Salt            []byte                 `protobuf:"bytes,4,opt,name=salt,proto3" json:"salt,omitempty"` // lets a retry with the same Idempotency-Key derive the key again
+	Name            string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	Application     string                 `protobuf:"bytes,6,opt,name=application,proto3" json:"application,omitempty"`
+	Apis            []string               `protobuf:"bytes,7,rep,name=apis,proto3" json:"apis,omitempty"`                                                  // names of the only APIs at which it works; empty: all
+	AtSubscriptions bool                   `protobuf:"varint,1400,opt,name=at_subscriptions,json=atSubscriptions,proto3" json:"at_subscriptions,omitempty"` // beside apis, it works at every API to which its application is subscribed
+	Scopes          []string               `protobuf:"bytes,8,rep,name=scopes,proto3" json:"scopes,omitempty"`                                              // that the developer asked for
+	AllScopes       bool                   `protobuf:"varint,9,opt,name=all_scopes,json=allScopes,proto3" json:"all_scopes,omitempty"`                      // she has named none, so the state machine keeps scopes at what the application has at its APIs
+	Networks        []string               `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`                                         // CIDR; empty: every address
+	Sandbox         bool                   `protobuf:"varint,11,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	Approved        bool                   `protobuf:"varint,12,opt,name=approved,proto3" json:"approved,omitempty"` // an administrator has made it for an application without an owner
+	Lifetime        int64                  `protobuf:"varint,13,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // seconds; 0: the key never expires
+	Replaces        string                 `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`  // id of the key that was revoked when this key was created
 	// The state machine sets the fields below.
 	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`      // scopes that the application may not have at present
 	Successors    []string `protobuf:"bytes,320,rep,name=successors,proto3" json:"successors,omitempty"` // the later versions of apis to which the application is subscribed
@@ -129,6 +130,13 @@ func (x *APIKey) GetApis() []string {
 		return x.Apis
 	}
 	return nil
+}
+
+func (x *APIKey) GetAtSubscriptions() bool {
+	if x != nil {
+		return x.AtSubscriptions
+	}
+	return false
 }
 
 func (x *APIKey) GetScopes() []string {
@@ -339,7 +347,7 @@ var File_fsm_state_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xc0\x04\n" +
+	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xf2\x04\n" +
 	"\x06APIKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -347,7 +355,9 @@ const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\x04salt\x18\x04 \x01(\fR\x04salt\x12\x18\n" +
 	"\x04name\x18\x05 \x01(\tB\x04\xc0\xb5\x18\x01R\x04name\x12 \n" +
 	"\vapplication\x18\x06 \x01(\tR\vapplication\x12\x12\n" +
-	"\x04apis\x18\a \x03(\tR\x04apis\x12\x16\n" +
+	"\x04apis\x18\a \x03(\tR\x04apis\x120\n" +
+	"\x10at_subscriptions\x18\xf8\n" +
+	" \x01(\bB\x04\xc0\xb5\x18\x03R\x0fatSubscriptions\x12\x16\n" +
 	"\x06scopes\x18\b \x03(\tR\x06scopes\x12\x1d\n" +
 	"\n" +
 	"all_scopes\x18\t \x01(\bR\tallScopes\x12\x1a\n" +

@@ -28,22 +28,24 @@ type APIChange_Stage int32
 
 const (
 	APIChange_DONE          APIChange_Stage = 0
-	APIChange_FOLLOW        APIChange_Stage = 1 // brings the subscriptions in line with the API's audiences, scopes and role
-	APIChange_COPY          APIChange_Stage = 2 // copies those of an earlier version
-	APIChange_DROP          APIChange_Stage = 3 // deletes them
-	APIChange_RETURN        APIChange_Stage = 4 // takes them from the bin
-	APIChange_RETURN_PASSED APIChange_Stage = 5 // the same for the blocks that clients have from their applications, which cover subscriptions of their own
+	APIChange_FOLLOW        APIChange_Stage = 1    // brings the subscriptions in line with the API's audiences, scopes and role
+	APIChange_COPY          APIChange_Stage = 2    // copies those of an earlier version
+	APIChange_DROP          APIChange_Stage = 3    // deletes them
+	APIChange_RETURN        APIChange_Stage = 4    // takes them from the bin
+	APIChange_RETURN_PASSED APIChange_Stage = 5    // the same for the blocks that clients have from their applications, which cover subscriptions of their own
+	APIChange_REVOKE        APIChange_Stage = 1400 // ends the tokens that the tenant's clients have for an open API
 )
 
 // Enum value maps for APIChange_Stage.
 var (
 	APIChange_Stage_name = map[int32]string{
-		0: "DONE",
-		1: "FOLLOW",
-		2: "COPY",
-		3: "DROP",
-		4: "RETURN",
-		5: "RETURN_PASSED",
+		0:    "DONE",
+		1:    "FOLLOW",
+		2:    "COPY",
+		3:    "DROP",
+		4:    "RETURN",
+		5:    "RETURN_PASSED",
+		1400: "REVOKE",
 	}
 	APIChange_Stage_value = map[string]int32{
 		"DONE":          0,
@@ -52,6 +54,7 @@ var (
 		"DROP":          3,
 		"RETURN":        4,
 		"RETURN_PASSED": 5,
+		"REVOKE":        1400,
 	}
 )
 
@@ -136,6 +139,8 @@ type API struct {
 	// The API in succeeds was deleted, so its name means nothing any more. The line of versions goes on at skips_to, or ends.
 	SkipsDeleted bool   `protobuf:"varint,500,opt,name=skips_deleted,json=skipsDeleted,proto3" json:"skips_deleted,omitempty"`
 	SkipsTo      string `protobuf:"bytes,501,opt,name=skips_to,json=skipsTo,proto3" json:"skips_to,omitempty"`
+	// the holders whose grants it does not take over from the earlier version, sorted
+	LeftOut []string `protobuf:"bytes,1400,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	// What waits for an administrator.
 	Unconfirmed bool `protobuf:"varint,34,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // an API developer has created it, and it admits nobody yet
 	// of a confirmed API: all fields that can wait, as she has last written them
@@ -484,6 +489,13 @@ func (x *API) GetSkipsTo() string {
 	return ""
 }
 
+func (x *API) GetLeftOut() []string {
+	if x != nil {
+		return x.LeftOut
+	}
+	return nil
+}
+
 func (x *API) GetUnconfirmed() bool {
 	if x != nil {
 		return x.Unconfirmed
@@ -738,17 +750,21 @@ func (x *API) GetDeleting() bool {
 
 // APIChange is a change of an API that has yet to reach some subscribers. They are dealt with in batches (ADR 48).
 type APIChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
-	Stage         APIChange_Stage        `protobuf:"varint,3,opt,name=stage,proto3,enum=keyraft.state.v1.APIChange_Stage" json:"stage,omitempty"`
-	After         []byte                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`                             // the last holder, or part in the bin, that this stage has dealt with
-	Old           *API                   `protobuf:"bytes,5,opt,name=old,proto3" json:"old,omitempty"`                                 // the API before an update or a deletion
-	CopiesFrom    string                 `protobuf:"bytes,6,opt,name=copies_from,json=copiesFrom,proto3" json:"copies_from,omitempty"` // the earlier version, if it becomes a new one
-	Purge         bool                   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"`                            // a deletion keeps nothing in the bin
-	BinSlot       uint32                 `protobuf:"varint,200,opt,name=bin_slot,json=binSlot,proto3" json:"bin_slot,omitempty"`       // of the entry whose parts return
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Api              string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	Stage            APIChange_Stage        `protobuf:"varint,3,opt,name=stage,proto3,enum=keyraft.state.v1.APIChange_Stage" json:"stage,omitempty"`
+	After            []byte                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`                                                  // the last holder, or part in the bin, that this stage has dealt with
+	Old              *API                   `protobuf:"bytes,5,opt,name=old,proto3" json:"old,omitempty"`                                                      // the API before an update or a deletion
+	CopiesFrom       string                 `protobuf:"bytes,6,opt,name=copies_from,json=copiesFrom,proto3" json:"copies_from,omitempty"`                      // the earlier version, if it becomes a new one
+	Purge            bool                   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"`                                                 // a deletion keeps nothing in the bin
+	BinSlot          uint32                 `protobuf:"varint,200,opt,name=bin_slot,json=binSlot,proto3" json:"bin_slot,omitempty"`                            // of the entry whose parts return
+	CopiesDecisions  bool                   `protobuf:"varint,1400,opt,name=copies_decisions,json=copiesDecisions,proto3" json:"copies_decisions,omitempty"`   // see command.PutAPI
+	NextSources      []string               `protobuf:"bytes,1401,rep,name=next_sources,json=nextSources,proto3" json:"next_sources,omitempty"`                // the versions to copy from after copies_from
+	AwaitingVersions []string               `protobuf:"bytes,1402,rep,name=awaiting_versions,json=awaitingVersions,proto3" json:"awaiting_versions,omitempty"` // of a deleted API: they get its blocks now, since they cannot copy them later
+	Revokes          bool                   `protobuf:"varint,1403,opt,name=revokes,proto3" json:"revokes,omitempty"`                                          // see command.PutAPI
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *APIChange) Reset() {
@@ -835,6 +851,34 @@ func (x *APIChange) GetBinSlot() uint32 {
 		return x.BinSlot
 	}
 	return 0
+}
+
+func (x *APIChange) GetCopiesDecisions() bool {
+	if x != nil {
+		return x.CopiesDecisions
+	}
+	return false
+}
+
+func (x *APIChange) GetNextSources() []string {
+	if x != nil {
+		return x.NextSources
+	}
+	return nil
+}
+
+func (x *APIChange) GetAwaitingVersions() []string {
+	if x != nil {
+		return x.AwaitingVersions
+	}
+	return nil
+}
+
+func (x *APIChange) GetRevokes() bool {
+	if x != nil {
+		return x.Revokes
+	}
+	return false
 }
 
 // KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key manager with the same
@@ -1858,7 +1902,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xda\x18\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x80\x19\n" +
 	"\x03API\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
 	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
@@ -1903,7 +1947,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\vcopied_from\x18! \x01(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\n" +
 	"copiedFrom\x126\n" +
 	"\rskips_deleted\x18\xf4\x03 \x01(\bB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\fskipsDeleted\x12,\n" +
-	"\bskips_to\x18\xf5\x03 \x01(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\askipsTo\x12*\n" +
+	"\bskips_to\x18\xf5\x03 \x01(\tB\x10\x98\xb5\x18\x03\xb0\xb5\x18\x01\xb8\xb5\x18\x01\xe0\xb5\x18\x01R\askipsTo\x12$\n" +
+	"\bleft_out\x18\xf8\n" +
+	" \x03(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\aleftOut\x12*\n" +
 	"\vunconfirmed\x18\" \x01(\bB\b\x98\xb5\x18\x03\xe0\xb5\x18\x02R\vunconfirmed\x125\n" +
 	"\x05draft\x18# \x01(\v2\x15.keyraft.state.v1.APIB\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\x05draft\x12-\n" +
 	"\rconfirmed_for\x18$ \x03(\x04B\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\fconfirmedFor\x12,\n" +
@@ -1950,7 +1996,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"generation\x18< \x01(\x04B\x04\x98\xb5\x18\x03R\n" +
 	"generation\x12\x1e\n" +
 	"\acopying\x18= \x01(\bB\x04\x98\xb5\x18\x03R\acopying\x12 \n" +
-	"\bdeleting\x18> \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xd2\x02\n" +
+	"\bdeleting\x18> \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xf8\x03\n" +
 	"\tAPIChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x127\n" +
@@ -1960,7 +2006,15 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\vcopies_from\x18\x06 \x01(\tR\n" +
 	"copiesFrom\x12\x14\n" +
 	"\x05purge\x18\a \x01(\bR\x05purge\x12\x1a\n" +
-	"\bbin_slot\x18\xc8\x01 \x01(\rR\abinSlot\"P\n" +
+	"\bbin_slot\x18\xc8\x01 \x01(\rR\abinSlot\x12*\n" +
+	"\x10copies_decisions\x18\xf8\n" +
+	" \x01(\bR\x0fcopiesDecisions\x12\"\n" +
+	"\fnext_sources\x18\xf9\n" +
+	" \x03(\tR\vnextSources\x12,\n" +
+	"\x11awaiting_versions\x18\xfa\n" +
+	" \x03(\tR\x10awaitingVersions\x12\x19\n" +
+	"\arevokes\x18\xfb\n" +
+	" \x01(\bR\arevokes\"]\n" +
 	"\x05Stage\x12\b\n" +
 	"\x04DONE\x10\x00\x12\n" +
 	"\n" +
@@ -1969,7 +2023,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x04DROP\x10\x03\x12\n" +
 	"\n" +
 	"\x06RETURN\x10\x04\x12\x11\n" +
-	"\rRETURN_PASSED\x10\x05\"3\n" +
+	"\rRETURN_PASSED\x10\x05\x12\v\n" +
+	"\x06REVOKE\x10\xf8\n" +
+	"\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\"R\n" +

@@ -243,3 +243,25 @@ func Unblock(s *state.Subscription) error {
 	s.Blocked = false
 	return nil
 }
+
+// ApplyTermsAt gives s, which is granted at another version than the decision is about, the terms and the plan that d names. It gets
+// those of the scopes that its version has. Limited to the sandbox of a version without one, it covers no key.
+func (d *Decision) ApplyTermsAt(api *state.API, s *state.Subscription) (err error) {
+	if d.Plan != nil && d.applyPlan(api, s) != nil {
+		return validation.Errorf("plan", "the version %s does not offer it; add it there, or change each version by itself", api.GetName())
+	}
+
+	own, known := Decision{AllScopes: d.AllScopes}, api.SubscribableScopes()
+	if d.Scopes != nil {
+		own.Scopes = slices.DeleteFunc(append([]string{}, d.Scopes...), func(name string) bool { return !slices.Contains(known, name) })
+	}
+	terms, err := own.editTerms(api, s.GetGranted())
+	if err != nil {
+		return err
+	}
+	if d.KeyType != "" {
+		terms.SandboxOnly = d.KeyType == subscription.Sandbox
+	}
+	s.Granted = terms
+	return nil
+}

@@ -145,6 +145,7 @@ func (a *api) confirmAPI(r *request) error {
 	changes := listWaitingChanges(r.view, s)
 
 	c := &command.PutAPI{Api: confirmed, Expect: s.GetGeneration(), Confirm: true}
+	r.fitVersionRules(c)
 	for _, m := range managers {
 		if m.GetGlobal() {
 			c.ConfirmFor = append(c.ConfirmFor, m.GetId())

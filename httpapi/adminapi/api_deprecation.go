@@ -46,3 +46,29 @@ func (d *deprecationSettings) checkDeprecation(old *state.API, now time.Time) er
 	}
 	return nil
 }
+
+// revokeParam makes the write that disables an API end the tokens for its audiences.
+const revokeParam = "revoke"
+
+// checkRevocation reports whether an update asks to end the API's tokens. disables says that it names enabled: false.
+func (r *request) checkRevocation(in *apiBody, disables bool) (bool, error) {
+	revokes, err := r.boolParam(revokeParam)
+	switch {
+	case !revokes:
+		return false, err
+	case !disables:
+		return false, invalidField(revokeParam, "this goes with disabling the API, or its callers would get new tokens at once")
+	case len(in.Audience) == 0:
+		return false, invalidField(revokeParam, "the API has no audience, so no token is for it in particular; revoke those of its callers")
+	}
+	return true, nil
+}
+
+// warnOfLastingTokens says what disabling an API has left, if services can take its tokens without a gateway.
+func warnOfLastingTokens(api *state.API) []string {
+	if len(api.GetAudience()) == 0 || !api.NamesBuiltIn() {
+		return nil
+	}
+	return []string{"enabled: this, and its receipt, covers only gateways; a service that checks tokens itself takes those that were " +
+		"issued until they expire, unless you disable the API with the option revoke, which also ends them at their other APIs"}
+}

@@ -128,6 +128,10 @@ func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
 		r.warnings = append(r.warnings, warnOfHeldRoutes(r.view, after)...)
 	}
 
+	if before != nil && !before.IsOffline() && after.GetDisabled() && r.query.Get(revokeParam) != "true" {
+		r.warnings = append(r.warnings, warnOfLastingTokens(after)...)
+	}
+
 	hasNewSubscribers := after.GetCopiedFrom() != before.GetCopiedFrom()
 	if hasNewSubscribers {
 		r.warnings = append(r.warnings, warnOfLostTerms(r.view, after)...)

@@ -84,8 +84,9 @@ func (r *apiImportReport) countOperations(all []apiOperation) {
 type apiImport struct {
 	*request
 	in       *apiImportBody
-	stored   *state.API // nil for a new API
-	old      *state.API // the caller's version of stored
+	stored   *state.API                // nil for a new API
+	old      *state.API                // the caller's version of stored
+	earlier  *apiimport.EarlierVersion // of a new version, unless the document is to overwrite it
 	standIns map[string]string
 	document *apiimport.Result
 	put      *command.PutAPI
@@ -308,6 +309,7 @@ func (x *apiImport) planAPI() error {
 	}
 	if x.old == nil && x.in.Succeeds != "" { // what it has from its earlier version yields to the document
 		in.Overwrite = true
+		in.Earlier = x.earlier
 	}
 
 	merged := apiimport.Merge(in)
@@ -339,6 +341,7 @@ func (x *apiImport) planAPI() error {
 		Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper, HasCredential: body.hasCredential,
 		GrantedScopes: body.newScopes.granted, WithheldScopes: body.newScopes.withheld,
 	}
+	x.fitVersionRules(x.put)
 	x.report.Result = "created"
 	x.report.DryRun = x.in.DryRun
 	x.report.countOperations(body.Operations)
@@ -388,6 +391,9 @@ func (x *apiImport) startFromPredecessor(body *apiBody) error {
 
 	if *body, err = copyForNextVersion(x.view, earlier); err != nil {
 		return err
+	}
+	if !x.in.Overwrite {
+		x.earlier = &apiimport.EarlierVersion{Operations: body.toDefinition().Operations, Baseline: earlier.GetLastImport().GetBaseline()}
 	}
 	body.Succeeds = "" // so that the report lists it
 	body.Version = ""

@@ -10,10 +10,13 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 func (a *api) apiVersionEndpoint() endpoint {
@@ -80,6 +83,7 @@ func copyForNextVersion(v *state.View, earlier *state.API) (apiBody, error) {
 
 	body := apiBodyOf(v, earlier)
 	body.Succeeds = earlier.GetName()
+	body.LeftOut, body.leftOut = nil, nil
 	body.Enabled = nil
 	body.deprecationSettings = deprecationSettings{}
 	body.Warnings = nil
@@ -119,8 +123,36 @@ func planNextVersion(v *state.View, earlier *state.API, sent access.Document) (a
 		return nil, err
 	}
 	var members access.Document
-	err = json.Unmarshal(merged, &members)
-	return members, err
+	if err := json.Unmarshal(merged, &members); err != nil {
+		return nil, err
+	}
+	return members, keepClosedOperations(members, body.Operations)
+}
+
+// keepClosedOperations adds the closed operations of the earlier version to members that have other operations, and do not name these.
+func keepClosedOperations(members access.Document, earlier []apiOperation) (err error) {
+	var sent []json.RawMessage // as they came, for the creation to check
+	var read []apiOperation
+	if json.Unmarshal(members["operations"], &sent) != nil || json.Unmarshal(members["operations"], &read) != nil || len(sent) == 0 {
+		return nil //nolint:nilerr // the creation says what is wrong
+	}
+
+	keyOf := func(o apiOperation) [5]string {
+		return [...]string{cmp.Or(o.Method, "*"), match.Shape(o.Path), o.Tool, o.MCPMethod, o.MCPName}
+	}
+	isNamed := map[[5]string]bool{}
+	for _, o := range read {
+		isNamed[keyOf(o)] = true
+	}
+
+	for _, o := range earlier {
+		if o.Closed && !isNamed[keyOf(o)] {
+			closed, _ := json.Marshal(o) // it has nothing that JSON cannot hold
+			sent = append(sent, closed)
+		}
+	}
+	members["operations"], err = json.Marshal(sent)
+	return err
 }
 
 func replaceSegment(path, old, next string) string {
@@ -160,6 +192,8 @@ func (r *request) checkSuccession(name string, old *state.API, in *apiBody) erro
 		return invalidField("succeeds", "there is no other API %q; name the earlier version, or none", access.SanitizeName(in.Succeeds))
 	case !kept && !r.mayDecideFor(in.Succeeds):
 		return errNotYourVersion
+	case old != nil && applications.IsLaterVersion(r.view, earlier, name):
+		return invalidField("succeeds", "%s is a later version of this API; name an earlier one, or none", earlier.GetName())
 	case in.toRecord(r.tenant, name).SharesRouteWith(earlier):
 		return invalidField("context", "the earlier version %s is served there; give the new one a context of its own", earlier.GetName())
 	}
@@ -190,6 +224,12 @@ func warnOfLostTerms(v *state.View, next *state.API) (warnings []string) {
 			earlier.GetDefaultPlan(), earlier.GetName(), instead))
 	}
 
+	if quotaPlan := findPlanWithQuota(v, next); quotaPlan != "" && earlier.GetDefaultPlan() != "" {
+		warnings = append(warnings, fmt.Sprintf("plans: each version counts its own quota, so a subscriber with %s has it here in addition "+
+			"to hers at %s", quotaPlan, earlier.GetName()))
+	}
+	warnings = append(warnings, warnOfReopened(v, earlier, next)...)
+
 	if earlier.GetSandbox() && !next.GetSandbox() {
 		warnings = append(warnings, fmt.Sprintf("sandbox: sandbox keys work only at %s, until this has a sandbox too", earlier.GetName()))
 	}
@@ -199,6 +239,30 @@ func warnOfLostTerms(v *state.View, next *state.API) (warnings []string) {
 			"change it if this version has its own", earlier.GetName()))
 	}
 	return warnings
+}
+
+// findPlanWithQuota returns the name of one of the API's plans that has a quota, or "".
+func findPlanWithQuota(v *state.View, api *state.API) string {
+	for _, name := range api.GetPlans() {
+		if plan, _ := v.Plan(api.GetTenant(), name); plan.GetQuota() != nil { // a failed read costs only the warning
+			return name
+		}
+	}
+	return ""
+}
+
+// warnOfReopened names the operations of next that are closed at its earlier version.
+func warnOfReopened(v *state.View, earlier, next *state.API) []string {
+	if !slices.ContainsFunc(earlier.GetOperations(), (*state.Operation).GetClosed) {
+		return nil
+	}
+
+	before, after := apiBodyOf(v, earlier), apiBodyOf(v, next)
+	names := apiimport.ListReopened(before.toDefinition().Operations, after.toDefinition().Operations)
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("operations: closed at %s, but open here: %.500s", earlier.GetName(), strings.Join(names, ", "))}
 }
 
 // listLostPlans returns the plans of old that next lacks, and says what their subscribers have instead. old may be nil.

@@ -33,6 +33,7 @@ type apiBody struct {
 	Scopes      []string         `json:"scopes,omitempty"`
 	Version     string           `json:"version,omitempty"`
 	Succeeds    string           `json:"succeeds,omitempty"`
+	LeftOut     []string         `json:"left_out,omitempty"`
 	Context     string           `json:"context,omitempty"`
 	Description string           `json:"description,omitempty"`
 	Address     string           `json:"address,omitempty"`
@@ -60,6 +61,7 @@ type apiBody struct {
 
 	refs          []*state.KeyManagerRef // KeyManagers, resolved during validation
 	lastImport    *state.APIImport       // taken from the stored API during validation, unless it is set
+	leftOut       []string               // the holders in LeftOut, resolved during validation
 	byDeveloper   bool                   // set during validation
 	hasCredential bool                   // of a developer's write, see command.PutAPI; set during validation
 
@@ -91,10 +93,11 @@ type apiOperation struct {
 // apiCollection returns the APIs as the caller of one request reads and writes them.
 func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var before *state.API // the version that is replaced
-	var disables, dropsDocument, namesAddress bool
+	var disables, dropsDocument, namesAddress, revokes bool
+	var strayCopies []string // see fitVersionRules
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
-		createQuery: newScopesQuery, updateQuery: append([]string{discardDraftParam}, newScopesQuery...),
+		createQuery: newScopesQuery, updateQuery: append([]string{discardDraftParam, revokeParam}, newScopesQuery...),
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
 			dropsDocument = string(sent["openapi"]) == "null"
@@ -110,7 +113,7 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			}
 			return line, s != nil
 		},
-		check: func(r *request, name string, in *apiBody) error {
+		check: func(r *request, name string, in *apiBody) (err error) {
 			if dropsDocument {
 				in.documentation = &state.APIDocumentation{}
 				in.lastImport = &state.APIImport{}
@@ -129,18 +132,30 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			if err := r.checkNewScopes(name, in); err != nil || r.IsPost() {
 				return err
 			}
+			if revokes, err = r.checkRevocation(in, disables); err != nil {
+				return err
+			}
 			return r.checkKeepsDraft(before, in.toRecord(r.tenant, name))
 		},
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
-			return &command.PutAPI{
+			c := &command.PutAPI{
 				Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper, Disables: disables,
-				Documentation: in.Body.documentation, HasCredential: in.Body.hasCredential,
+				Documentation: in.Body.documentation, HasCredential: in.Body.hasCredential, Revokes: revokes,
 				GrantedScopes: in.Body.newScopes.granted, WithheldScopes: in.Body.newScopes.withheld,
 			}
+			strayCopies = r.fitVersionRules(c)
+			return c
 		},
-		committed: func(a *api, r *request, name string) error { return a.followAPIWrite(r, name, before) },
+		committed: func(a *api, r *request, name string) error {
+			if err := a.followAPIWrite(r, name, before); err != nil {
+				return err
+			}
+			return a.deleteStrayCopies(r, name, strayCopies)
+		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
-			return &command.DeleteAPI{Tenant: r.tenant, Name: name, Expect: expect, Purge: r.purges()}, nil
+			c := &command.DeleteAPI{Tenant: r.tenant, Name: name, Expect: expect, Purge: r.purges()}
+			r.fitVersionRules(c)
+			return c, nil
 		},
 	}
 }
@@ -223,6 +238,9 @@ func (r *request) ownVersion(stored *state.API) *state.API {
 func (r *request) apiRow(stored *state.API) row[apiBody] {
 	own := r.ownVersion(stored)
 	b := apiBodyOf(r.view, own)
+	if !r.mayDecideFor(stored.GetName()) { // she may not see its subscribers either
+		b.LeftOut = nil
+	}
 	b.Unconfirmed = stored.AwaitsConfirmation()
 	b.AwaitsSubscribers = b.Succeeds != "" && (own.AwaitsSubscribers() || stored.GetCopying())
 	change, _ := r.view.APIChange(r.tenant, stored.GetName()) // a failed read fails the request
@@ -249,6 +267,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	if findPredecessor(v, s) != nil { // otherwise an export could not be applied
 		b.Succeeds = s.GetSucceeds()
 	}
+	b.LeftOut, b.leftOut = nameHolders(v, s.GetTenant(), s.GetLeftOut()), s.GetLeftOut()
 
 	b.showAccess(s)
 	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s), warnOfVisibility(s))
@@ -298,7 +317,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s := &state.API{
 		Tenant: tenant, Name: name, Kind: b.Kind, Scopes: b.Scopes, Version: b.Version, Context: b.Context,
 		Disabled: b.Enabled != nil && !*b.Enabled, EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
-		Description: b.Description, Address: b.Address, LastImport: b.lastImport, Succeeds: b.Succeeds,
+		Description: b.Description, Address: b.Address, LastImport: b.lastImport, Succeeds: b.Succeeds, LeftOut: b.leftOut,
 	}
 
 	b.storeAccess(s)
@@ -403,6 +422,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if err := r.checkSuccession(name, old, in); err != nil {
+		return err
+	}
+	if err := r.checkLeftOut(name, old, in); err != nil {
 		return err
 	}
 

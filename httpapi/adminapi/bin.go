@@ -7,6 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/apis/accesschange"
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -55,10 +56,17 @@ func (a *api) listBin(r *request) error {
 
 // undeleteAndShow brings a record back, and lets show answer with it.
 func (a *api) undeleteAndShow(r *request, kind, id string, show func(*request) error) error {
+	e, err := a.binOf(r).FindDeleted(r.ctx, kind, id, r.query.Get(entryParam))
+	if err != nil {
+		return err
+	}
 	if err := a.binOf(r).Undelete(r.ctx, kind, id, r.query.Get(entryParam)); err != nil {
 		return err
 	}
 	if err := a.refreshView(r); err != nil {
+		return err
+	}
+	if err := applications.AddMissedBlocks(r.ctx, r.view, a.Propose, e); err != nil {
 		return err
 	}
 	return show(r)

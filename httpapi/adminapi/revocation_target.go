@@ -193,7 +193,7 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 		return err
 	}
 	if app == nil {
-		if owner, err = a.sharingTenant(r, t.Application); err != nil {
+		if owner, err = r.sharingTenant(t.Application); err != nil {
 			return err
 		}
 	}
@@ -235,7 +235,7 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 
 // sharingTenant returns the tenant that shares the application id with the request's tenant, or "" if there
 // is none.
-func (a *api) sharingTenant(r *request, id string) (string, error) {
+func (r *request) sharingTenant(id string) (string, error) {
 	for after := ""; ; {
 		page, err := r.view.SharedWith(r.tenant, after, 1000)
 		if err != nil || len(page) == 0 {

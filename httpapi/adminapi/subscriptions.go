@@ -35,12 +35,12 @@ func (a *api) subscriptionEndpoints() []endpoint {
 	filters := []string{"limit", "cursor", "search", "api", "application", "client_id", "key_manager", "state"}
 	all := []endpoint{
 		{method: "GET", path: subscriptionsPath, query: filters, serve: a.listSubscriptions},
-		{method: "POST", path: subscriptionsPath, query: []string{ignoreDeprecationParam}, serve: a.createSubscription},
-		{method: "GET", path: one, serve: a.getSubscription},
-		{method: "PATCH", path: one, revokes: true, serve: a.patchSubscription},
+		{method: "POST", path: subscriptionsPath, query: []string{ignoreDeprecationParam, thisVersionParam}, serve: a.createSubscription},
+		{method: "GET", path: one, query: []string{otherVersionsParam}, serve: a.getSubscription},
+		{method: "PATCH", path: one, query: []string{thisVersionParam, allVersionsParam}, revokes: true, serve: a.patchSubscription},
 		{method: "POST", path: one + "/approve", serve: a.approveSubscription},
-		{method: "POST", path: one + "/unblock", serve: a.unblockSubscription},
-		{method: "DELETE", path: one, revokes: true, serve: a.deleteSubscription},
+		{method: "POST", path: one + "/unblock", query: []string{thisVersionParam}, serve: a.unblockSubscription},
+		{method: "DELETE", path: one, query: []string{allVersionsParam}, revokes: true, serve: a.deleteSubscription},
 	}
 
 	for i := range all {
@@ -74,7 +74,7 @@ func (a *api) listSubscriptions(r *request) error {
 	var holder string
 	if who := (subscriber{r.query.Get("application"), r.query.Get("client_id"), r.query.Get("key_manager")}); who != (subscriber{}) {
 		var err error
-		if holder, err = a.findHolder(r, who); err != nil {
+		if holder, err = r.findHolder(who); err != nil {
 			return err
 		}
 	} else if wanted == state.SubscriptionRequested {
@@ -90,13 +90,14 @@ func (a *api) listSubscriptions(r *request) error {
 		return mine[s.GetApi()] && (wanted == "" || s.State() == wanted || countsAsRequest)
 	}
 
+	lines := applications.NewLines(r.view, r.tenant)
 	return writeListPage(a, r, "subscriptions", access.Listing[*state.Subscription]{
 		Read: func(q state.Query) ([]*state.Subscription, string, error) {
 			return r.view.FindSubscriptions(r.tenant, api[:min(len(api), maxNameLength+1)], holder, q, keep)
 		},
 		Cursor: (*state.Subscription).Name,
 	}, func(s *state.Subscription) applications.SubscriptionInfo {
-		return applications.DescribeSubscription(r.view, s)
+		return r.describeSubscription(lines, s)
 	})
 }
 
@@ -116,7 +117,7 @@ type subscriber struct {
 }
 
 // findHolder returns the holder of who's subscriptions. It need not exist.
-func (a *api) findHolder(r *request, who subscriber) (string, error) {
+func (r *request) findHolder(who subscriber) (string, error) {
 	id := who.Application + who.ClientID
 	switch {
 	case (who.Application == "") == (who.ClientID == "") || who.Application != "" && who.KeyManager != "":
@@ -128,7 +129,7 @@ func (a *api) findHolder(r *request, who subscriber) (string, error) {
 		if app != nil || err != nil {
 			return subscription.OfApplication("", id), err
 		}
-		owner, err := a.sharingTenant(r, id)
+		owner, err := r.sharingTenant(id)
 		return subscription.OfApplication(owner, id), err
 	case cmp.Or(who.KeyManager, match.Resident) == match.Resident:
 		return subscription.OfClient(0, id), nil
@@ -145,7 +146,7 @@ func (a *api) createSubscription(r *request) error {
 		API             string `json:"api"`
 		ApplicationName string `json:"application_name"`
 		subscriber
-		subscriptions.Decision
+		versionedDecision
 	}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
@@ -169,7 +170,7 @@ func (a *api) createSubscription(r *request) error {
 		}
 	}
 	s := &state.Subscription{Tenant: r.tenant, Api: in.API}
-	if s.Holder, err = a.findHolder(r, in.subscriber); err != nil {
+	if s.Holder, err = r.findHolder(in.subscriber); err != nil {
 		return err
 	}
 	if err := r.checkStandsAlone(s.GetHolder()); err != nil {
@@ -184,7 +185,16 @@ func (a *api) createSubscription(r *request) error {
 		return err
 	}
 
-	err = a.commitSubscription(r, fasthttp.StatusCreated, c, s)
+	w, err := r.newSubscriptionWrite(in.ExceptVersions)
+	if err != nil {
+		return err
+	}
+	w.status, w.command, w.stored = fasthttp.StatusCreated, c, s
+	if s.IsBlock() {
+		w.follow, w.blocks = blockVersion, true
+	}
+
+	err = a.commitSubscription(r, w)
 	switch {
 	case errors.Is(err, command.Exists):
 		return conflictError("exists", "api", "it has a subscription to this API already; change that one")
@@ -251,16 +261,36 @@ func (a *api) getSubscription(r *request) error {
 	if err != nil {
 		return err
 	}
+	wantsOthers, err := r.boolParam(otherVersionsParam)
+	if err != nil {
+		return err
+	}
+
+	lines := applications.NewLines(r.view, r.tenant)
+	info := r.describeSubscription(lines, s)
+	if wantsOthers {
+		if info.OtherVersions, err = lines.DescribeOthers(s, r.mayDecideFor); err != nil {
+			return err
+		}
+	}
 	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(s.GetGeneration()))
-	return r.writeJSON(fasthttp.StatusOK, applications.DescribeSubscription(r.view, s))
+	return r.writeJSON(fasthttp.StatusOK, info)
 }
 
 func (a *api) patchSubscription(r *request) error {
-	var in subscriptions.Decision
+	var in versionedDecision
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
 	}
-	return a.changeSubscription(r, func(api *state.API, s *state.Subscription, isSeen bool) error {
+	w, err := r.newSubscriptionWrite(in.ExceptVersions)
+	if err != nil {
+		return err
+	}
+	if err := r.planVersions(w, &in.Decision); err != nil {
+		return err
+	}
+
+	return a.changeSubscription(r, w, func(api *state.API, s *state.Subscription, isSeen bool) error {
 		if err := in.ApplyTo(api, s, isSeen); err != nil {
 			return err
 		}
@@ -275,16 +305,23 @@ func (a *api) approveSubscription(r *request) error {
 			return err
 		}
 	}
-	return a.changeSubscription(r, in.ApplyTo)
+	return a.changeSubscription(r, &subscriptionWrite{}, in.ApplyTo)
 }
 
 func (a *api) unblockSubscription(r *request) error {
-	return a.changeSubscription(r, func(_ *state.API, s *state.Subscription, _ bool) error { return subscriptions.Unblock(s) })
+	w, err := r.newSubscriptionWrite(nil)
+	if err != nil {
+		return err
+	}
+	w.follow, w.unblocks = unblockVersion, true
+	return a.changeSubscription(r, w, func(_ *state.API, s *state.Subscription, _ bool) error { return subscriptions.Unblock(s) })
 }
 
 // changeSubscription stores what change makes of the subscription in the path. isSeen tells it whether the caller has named this
 // very version.
-func (a *api) changeSubscription(r *request, change func(api *state.API, s *state.Subscription, isSeen bool) error) error {
+func (a *api) changeSubscription(
+	r *request, w *subscriptionWrite, change func(api *state.API, s *state.Subscription, isSeen bool) error,
+) error {
 	for attempt := 1; ; attempt++ {
 		old, err := r.pathSubscription()
 		if err != nil {
@@ -307,7 +344,7 @@ func (a *api) changeSubscription(r *request, change func(api *state.API, s *stat
 			}
 		}
 
-		err = a.replaceSubscription(r, old, next, cond.Expect)
+		err = a.replaceSubscription(r, w, old, next, cond.Expect)
 		if !errors.Is(err, command.Stale) {
 			return err
 		}
@@ -318,18 +355,27 @@ func (a *api) changeSubscription(r *request, change func(api *state.API, s *stat
 }
 
 // replaceSubscription stores next, or deletes a subscription that was nothing but a block.
-func (a *api) replaceSubscription(r *request, old, next *state.Subscription, expect uint64) error {
-	if old.IsBlock() && !next.IsBlock() {
-		if next.Terms() == nil {
-			deletion := &command.DeleteSubscription{Tenant: r.tenant, Api: old.GetApi(), Holder: old.GetHolder(), Expect: expect}
-			return a.commitSubscription(r, fasthttp.StatusOK, deletion, nil)
-		}
-		if !proto.Equal(old.GetGranted(), next.GetGranted()) && r.checkStandsAlone(old.GetHolder()) != nil { // it would outlive its application's
-			return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, unblock it")
-		}
+func (a *api) replaceSubscription(r *request, w *subscriptionWrite, old, next *state.Subscription, expect uint64) error {
+	liftsBlock := old.IsBlock() && !next.IsBlock()
+	if liftsBlock && !proto.Equal(old.GetGranted(), next.GetGranted()) && r.checkStandsAlone(old.GetHolder()) != nil {
+		// It would outlive its application's.
+		return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, unblock it")
 	}
-	c := &command.PutSubscription{Subscription: next, Expect: expect, Actor: audit.NameActor(r.ctx)}
-	return a.commitSubscription(r, fasthttp.StatusOK, c, next)
+
+	w.status, w.old, w.stored = fasthttp.StatusOK, old, next
+	w.command = r.buildReplacement(old, next, expect)
+	if _, isDeleted := w.command.(*command.DeleteSubscription); isDeleted {
+		w.stored = nil
+	}
+	return a.commitSubscription(r, w)
+}
+
+// buildReplacement returns the command that turns old into next. old may be nil, and so may next, to delete it.
+func (r *request) buildReplacement(old, next *state.Subscription, expect uint64) command.Command {
+	if next == nil || old.IsBlock() && !next.IsBlock() && next.Terms() == nil {
+		return &command.DeleteSubscription{Tenant: r.tenant, Api: old.GetApi(), Holder: old.GetHolder(), Expect: expect}
+	}
+	return &command.PutSubscription{Subscription: next, Expect: expect, Actor: audit.NameActor(r.ctx)}
 }
 
 func (a *api) deleteSubscription(r *request) error {
@@ -341,16 +387,25 @@ func (a *api) deleteSubscription(r *request) error {
 	if err != nil {
 		return err
 	}
-	c := &command.DeleteSubscription{Tenant: r.tenant, Api: old.GetApi(), Holder: old.GetHolder(), Expect: cond.NamedGeneration()}
-	if err = a.commitSubscription(r, fasthttp.StatusOK, c, nil); errors.Is(err, command.Stale) {
+	w, err := r.newSubscriptionWrite(nil)
+	if err != nil {
+		return err
+	}
+
+	w.status, w.old, w.command = fasthttp.StatusOK, old, r.buildReplacement(old, nil, cond.NamedGeneration())
+	if w.isForAll {
+		w.follow = deleteVersionsLike(old)
+	}
+	if err = a.commitSubscription(r, w); errors.Is(err, command.Stale) {
 		return errChanged
 	}
 	return err
 }
 
-// commitSubscription proposes c, and answers with the subscription s unless that is nil, and with a receipt if the request
-// asks for one.
-func (a *api) commitSubscription(r *request, status int, c command.Command, s *state.Subscription) error {
+// commitSubscription makes a write at all versions that it is for. It answers with the subscription unless that is deleted, and with a
+// receipt if the request asks for one.
+func (a *api) commitSubscription(r *request, w *subscriptionWrite) error {
+	s, status := w.stored, w.status
 	timeout, err := r.receiptTimeout()
 	if err != nil {
 		return err
@@ -359,7 +414,7 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
-	done, err := a.commitStop(ctx, c)
+	done, err := a.commitAtVersions(ctx, r, w)
 	if errors.Is(err, command.Conflict) && s != nil {
 		return r.viewer().ExplainDeprecation(s.GetApi(), r.now())
 	}
@@ -372,10 +427,10 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 		*revokeResponse
 		Warnings []string `json:"warnings,omitempty"`
 	}
+	if out.Warnings, err = r.warnOfOtherVersions(w); err != nil {
+		return err
+	}
 	if s != nil {
-		if err := a.refreshView(r); err != nil {
-			return err
-		}
 		stored, err := r.view.Subscription(r.tenant, s.GetApi(), s.GetHolder())
 		if err != nil {
 			return err
@@ -383,8 +438,9 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 		if stored == nil {
 			return conflictError("gone", "", "the subscription has been deleted in the meantime")
 		}
-		out.Warnings = append(a.Applications.PrepareSubscriber(ctx, r.view, stored), applications.WarnOfPlainToken(r.view, stored)...)
-		out.SubscriptionInfo = new(applications.DescribeSubscription(r.view, stored))
+		out.Warnings = slices.Concat(out.Warnings, a.Applications.PrepareSubscriber(ctx, r.view, stored),
+			applications.WarnOfPlainToken(r.view, stored))
+		out.SubscriptionInfo = new(r.describeSubscription(applications.NewLines(r.view, r.tenant), stored))
 		r.Response.Header.Set(fasthttp.HeaderETag, entityTag(stored.GetGeneration()))
 	}
 
@@ -393,7 +449,8 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 	}
 	if timeout != 0 {
 		lines, complete := a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}, timeout, nil)
-		out.revokeResponse = new(withReceipt(revokeResponse{Revoked: done}, lines, complete))
+		leavesWayIn := w.missesVersion && (s == nil || s.IsBlock())
+		out.revokeResponse = new(withReceipt(revokeResponse{Revoked: done}, lines, complete && !leavesWayIn))
 	}
 	return r.writeJSON(status, out)
 }

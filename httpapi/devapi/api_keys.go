@@ -106,12 +106,15 @@ func (a *api) createAPIKey(r *request) error {
 		Networks  []string        `json:"networks"`
 		ExpiresIn json.RawMessage `json:"expires_in"`
 		KeySHA256 *string         `json:"key_sha256"`
+
+		AtSubscriptions bool `json:"at_subscriptions"`
 	}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &body); err != nil {
 		return err
 	}
 
 	in := &applications.APIKeyInput{APIs: body.APIs, Name: body.Name, KeyType: body.KeyType, Scopes: body.Scopes, Networks: body.Networks}
+	in.AtSubscriptions = body.AtSubscriptions
 	if text := string(body.ExpiresIn); text != "" && text != "null" {
 		_ = json.Unmarshal(body.ExpiresIn, &text) // a number stays as it is
 		lifetime, err := access.ParseDuration("expires_in", text)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -50,6 +51,15 @@ func (a *api) undeleteApplication(r *request) error {
 	app, err := a.latestApplication(r)
 	if err != nil {
 		return err
+	}
+	if r.developer.Admin { // nobody else can have deleted an application that is blocked
+		v, err := a.viewOf(r.ctx)
+		if err != nil {
+			return err
+		}
+		if err := applications.AddMissedBlocks(r.ctx, v, a.Propose, e); err != nil {
+			return err
+		}
 	}
 	return a.writeApplication(r, fasthttp.StatusOK, app, warnings...)
 }

@@ -11,19 +11,20 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 const subscriptionsPath = "/devportal/v1/subscriptions"
 
 func (a *api) subscriptionEndpoints() []endpoint {
-	wait := []string{"wait", "timeout"}
+	ofDeletion := []string{"wait", "timeout", "all_versions"}
 	return []endpoint{
 		{method: "GET", path: subscriptionsPath, query: []string{"application"}, serve: a.listSubscriptions},
 		{method: "POST", path: subscriptionsPath, waitsForGateways: true, serve: a.subscribe},
 		{method: "GET", path: subscriptionsPath + "/{id}", serve: a.getSubscription},
 		{method: "GET", path: subscriptionsPath + "/{id}/usage", query: []string{"by", "key_type"}, serve: a.getSubscriptionUsage},
 		{method: "GET", path: applicationPath + "/open-api-usage", query: []string{"api", "by", "key_type"}, serve: a.listOpenAPIUsage},
-		{method: "DELETE", path: subscriptionsPath + "/{id}", query: wait, waitsForGateways: true, serve: a.unsubscribe},
+		{method: "DELETE", path: subscriptionsPath + "/{id}", query: ofDeletion, waitsForGateways: true, serve: a.unsubscribe},
 	}
 }
 
@@ -123,10 +124,19 @@ func (a *api) unsubscribe(r *request) error {
 	if err != nil {
 		return err
 	}
+	leave := a.Applications.Unsubscribe
+	switch r.query.Get("all_versions") {
+	case "", "false":
+	case "true":
+		leave = a.Applications.LeaveAllVersions
+	default:
+		return validation.Errorf("all_versions", "true or false")
+	}
+
 	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout))
 	defer cancel()
-	result, err := a.Applications.Unsubscribe(ctx, r.view, r.developer, r.subscriptionID())
+	result, err := leave(ctx, r.view, r.developer, r.subscriptionID())
 	if err != nil || timeout == 0 {
 		return httpapi.NoContentOr(r.RequestCtx, err)
 	}

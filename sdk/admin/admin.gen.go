@@ -97,6 +97,9 @@ type API struct {
 	// Kind mcp for a server of the Model Context Protocol, whose audience is its address. The default is http
 	Kind string `json:"kind,omitzero"`
 
+	// LeftOut The subscribers whose grants are not copied, each as `application/ID` or `client/KEY-MANAGER/ID`
+	LeftOut []string `json:"left_out,omitzero"`
+
 	// Name Required on creation
 	Name string `json:"name"`
 
@@ -148,7 +151,7 @@ type API struct {
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
 	SubscriptionRole string `json:"subscription_role,omitzero"`
 
-	// Succeeds The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
+	// Succeeds The earlier version. Its grants and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
 	Succeeds string `json:"succeeds,omitzero"`
 
 	// SunsetAt When the API ends, in seconds since 1970. From then on, gateways answer 410
@@ -336,9 +339,10 @@ type APIKey struct {
 	AllScopes *bool `json:"all_scopes,omitzero"`
 
 	// Apis The only APIs at which it works. Empty if it works at all that admit the application
-	Apis        []string `json:"apis"`
-	Application string   `json:"application"`
-	CreatedAt   int64    `json:"created_at"`
+	Apis            []string `json:"apis"`
+	Application     string   `json:"application"`
+	AtSubscriptions *bool    `json:"at_subscriptions,omitzero"`
+	CreatedAt       int64    `json:"created_at"`
 
 	// ExpiresAt Absent if the API key never expires
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
@@ -354,7 +358,7 @@ type APIKey struct {
 	Scopes     []string `json:"scopes"`
 	State      string   `json:"state"`
 
-	// Successors The later versions of `apis` at which it works too, because the application is subscribed to them
+	// Successors The later versions of `apis` at which it works too, because the application is subscribed to them. With `at_subscriptions`, all other subscribed APIs
 	Successors []string `json:"successors,omitzero"`
 
 	// SuspendedBy Why it is suspended. The `application` is disabled; it has no group and its `owner` is disabled or deleted; the `tenant` allows no API keys; or all `apis` that it names refuse it
@@ -469,6 +473,9 @@ type APIMembers struct {
 	// Kind mcp for a server of the Model Context Protocol, whose audience is its address. The default is http
 	Kind string `json:"kind,omitzero"`
 
+	// LeftOut The subscribers whose grants are not copied, each as `application/ID` or `client/KEY-MANAGER/ID`
+	LeftOut []string `json:"left_out,omitzero"`
+
 	// Name Required on creation
 	Name string `json:"name,omitzero"`
 
@@ -520,7 +527,7 @@ type APIMembers struct {
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
 	SubscriptionRole string `json:"subscription_role,omitzero"`
 
-	// Succeeds The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
+	// Succeeds The earlier version. Its grants and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
 	Succeeds string `json:"succeeds,omitzero"`
 
 	// SunsetAt When the API ends, in seconds since 1970. From then on, gateways answer 410
@@ -5071,6 +5078,19 @@ type Subscription struct {
 		Scope  string `json:"scope"`
 	} `json:"missing_scopes,omitzero"`
 
+	// NotBlockedAt Of a block, for those who decide about it: the other versions of its API at which it does not hold
+	NotBlockedAt []string `json:"not_blocked_at,omitzero"`
+
+	// OtherVersions On request, what its holder has at the other versions of its API
+	OtherVersions []struct {
+		API string `json:"api"`
+		ID  string `json:"id"`
+
+		// Later That version stems from this one
+		Later *bool  `json:"later,omitzero"`
+		State string `json:"state"`
+	} `json:"other_versions,omitzero"`
+
 	// Plan The approver's pick. It counts while the API offers it
 	Plan string `json:"plan,omitzero"`
 
@@ -5102,7 +5122,7 @@ type Subscription struct {
 	State     string `json:"state"`
 	UpdatedAt int64  `json:"updated_at"`
 
-	// Warnings Not in lists. What to ask for if a plain token is not for the API, and after an approval the keys at other servers that are not ready for it
+	// Warnings Not in lists. What to ask for if a plain token is not for the API, and after a change the versions that it has not reached, and the keys at other servers that are not ready for it
 	Warnings []string `json:"warnings,omitzero"`
 }
 
@@ -5122,6 +5142,9 @@ type SubscriptionApproval struct {
 type SubscriptionDecision struct {
 	// AllScopes Instead of `scopes`: all that the API has now and are not `assigned_only`
 	AllScopes *bool `json:"all_scopes,omitzero"`
+
+	// ExceptVersions Other versions of the API that a block, or its end, does not reach
+	ExceptVersions []string `json:"except_versions,omitzero"`
 
 	// KeyType `PRODUCTION` covers sandbox keys too
 	KeyType string `json:"key_type,omitzero"`
@@ -5161,6 +5184,9 @@ type SubscriptionMembers struct {
 
 	// ClientID Instead of an application
 	ClientID string `json:"client_id,omitzero"`
+
+	// ExceptVersions Other versions of the API that a block, or its end, does not reach
+	ExceptVersions []string `json:"except_versions,omitzero"`
 
 	// KeyManager Of the client. The default is the built-in one
 	KeyManager string `json:"key_manager,omitzero"`
@@ -6961,6 +6987,9 @@ type WebhookTest struct {
 	Error     string `json:"error,omitzero"`
 }
 
+// AllVersions defines model for AllVersions.
+type AllVersions = bool
+
 // ClientIDOrURL defines model for ClientIdOrUrl.
 type ClientIDOrURL = string
 
@@ -7002,6 +7031,9 @@ type RegistryName = string
 
 // Search defines model for Search.
 type Search = string
+
+// ThisVersion defines model for ThisVersion.
+type ThisVersion = bool
 
 // Timeout defines model for Timeout.
 type Timeout = string
@@ -7125,6 +7157,18 @@ type ListAPIsParams struct {
 type DeleteAPIParams struct {
 	// Purge Erase the record in use instead of keeping it in the bin. If there is none, erase the only deleted one with this ID. To erase a deleted record and nothing else, delete its entry in the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
+}
+
+// PatchAPIParams defines parameters for PatchAPI.
+type PatchAPIParams struct {
+	// Revoke With `enabled: false`: revoke the tokens for its audiences, which may serve other APIs too. Needs feature level 3
+	Revoke bool `form:"revoke,omitempty" json:"revoke,omitzero"`
+}
+
+// ReplaceAPIParams defines parameters for ReplaceAPI.
+type ReplaceAPIParams struct {
+	// Revoke With `enabled: false`: revoke the tokens for its audiences, which may serve other APIs too. Needs feature level 3
+	Revoke bool `form:"revoke,omitempty" json:"revoke,omitzero"`
 }
 
 // GetAPIAccessParams defines parameters for GetAPIAccess.
@@ -7748,6 +7792,9 @@ type CreateSubscriptionParams struct {
 
 	// IgnoreDeprecation For a migration: the holder has this subscription in another system, so a deprecated API takes it
 	IgnoreDeprecation bool `form:"ignore_deprecation,omitempty" json:"ignore_deprecation,omitzero"`
+
+	// ThisVersion A block, or its end, counts only for this version of the API
+	ThisVersion ThisVersion `form:"this_version,omitempty" json:"this_version,omitzero"`
 }
 
 // DeleteSubscriptionParams defines parameters for DeleteSubscription.
@@ -7757,6 +7804,15 @@ type DeleteSubscriptionParams struct {
 
 	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
 	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+
+	// AllVersions Do the same to the subscriber's grants at the API's other versions
+	AllVersions AllVersions `form:"all_versions,omitempty" json:"all_versions,omitzero"`
+}
+
+// GetSubscriptionParams defines parameters for GetSubscription.
+type GetSubscriptionParams struct {
+	// OtherVersions Add the member `other_versions`
+	OtherVersions bool `form:"other_versions,omitempty" json:"other_versions,omitzero"`
 }
 
 // DecideSubscriptionParams defines parameters for DecideSubscription.
@@ -7766,6 +7822,12 @@ type DecideSubscriptionParams struct {
 
 	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
 	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+
+	// ThisVersion A block, or its end, counts only for this version of the API
+	ThisVersion ThisVersion `form:"this_version,omitempty" json:"this_version,omitzero"`
+
+	// AllVersions Do the same to the subscriber's grants at the API's other versions
+	AllVersions AllVersions `form:"all_versions,omitempty" json:"all_versions,omitzero"`
 }
 
 // ApproveSubscriptionParams defines parameters for ApproveSubscription.
@@ -7784,6 +7846,9 @@ type UnblockSubscriptionParams struct {
 
 	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
 	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+
+	// ThisVersion A block, or its end, counts only for this version of the API
+	ThisVersion ThisVersion `form:"this_version,omitempty" json:"this_version,omitzero"`
 }
 
 // GetSubscriptionUsageParams defines parameters for GetSubscriptionUsage.
@@ -8154,16 +8219,22 @@ func GetAPI(id string) Call[API] {
 }
 
 // PatchAPI is PATCH /admin/v1/apis/{id}: Update fields of an API (RFC 7396).
-func PatchAPI(id string, body RegistryPatch) Call[API] {
+func PatchAPI(id string, params *PatchAPIParams, body RegistryPatch) Call[API] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "PATCH", Path: "/admin/v1/apis/" + segment0, Body: body}
+	if params != nil {
+		setQuery(&req, "revoke", params.Revoke)
+	}
 	return Call[API]{req}
 }
 
 // ReplaceAPI is PUT /admin/v1/apis/{id}: Replace an API.
-func ReplaceAPI(id string, body APIMembers) Call[API] {
+func ReplaceAPI(id string, params *ReplaceAPIParams, body APIMembers) Call[API] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "PUT", Path: "/admin/v1/apis/" + segment0, Body: body}
+	if params != nil {
+		setQuery(&req, "revoke", params.Revoke)
+	}
 	return Call[API]{req}
 }
 
@@ -9578,6 +9649,7 @@ func CreateSubscription(params *CreateSubscriptionParams, body SubscriptionMembe
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
 		setQuery(&req, "ignore_deprecation", params.IgnoreDeprecation)
+		setQuery(&req, "this_version", params.ThisVersion)
 	}
 	return Call[Subscription]{req}
 }
@@ -9589,14 +9661,18 @@ func DeleteSubscription(id string, params *DeleteSubscriptionParams) Call[Revoca
 	if params != nil {
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
+		setQuery(&req, "all_versions", params.AllVersions)
 	}
 	return Call[Revocation]{req}
 }
 
 // GetSubscription is GET /admin/v1/subscriptions/{id}: Get a subscription.
-func GetSubscription(id string) Call[Subscription] {
+func GetSubscription(id string, params *GetSubscriptionParams) Call[Subscription] {
 	segment0 := url.PathEscape(id)
 	req := Request{Method: "GET", Path: "/admin/v1/subscriptions/" + segment0}
+	if params != nil {
+		setQuery(&req, "other_versions", params.OtherVersions)
+	}
 	return Call[Subscription]{req}
 }
 
@@ -9607,6 +9683,8 @@ func DecideSubscription(id string, params *DecideSubscriptionParams, body Subscr
 	if params != nil {
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
+		setQuery(&req, "this_version", params.ThisVersion)
+		setQuery(&req, "all_versions", params.AllVersions)
 	}
 	return Call[Subscription]{req}
 }
@@ -9636,6 +9714,7 @@ func UnblockSubscription(id string, params *UnblockSubscriptionParams) Call[map[
 	if params != nil {
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
+		setQuery(&req, "this_version", params.ThisVersion)
 	}
 	return Call[map[string]any]{req}
 }

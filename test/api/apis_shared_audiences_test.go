@@ -57,7 +57,7 @@ func TestWhichTokensEndWithOneOfTwoSubscriptions(t *testing.T) {
 		"she unsubscribes": {unsubscribe, false},
 		"v1 is deleted":    {func(b *gatewayFixture, _ string) { b.Await(204, "DELETE", "/admin/v1/apis/v1", nil) }, false},
 		"she is blocked":   {func(b *gatewayFixture, v1 string) { b.Await(200, "PATCH", v1, object{"state": "blocked"}) }, true},
-		"it is narrowed":   {func(b *gatewayFixture, v1 string) { b.Await(200, "PATCH", v1, object{"scopes": []string{"read"}}) }, true},
+		"it is narrowed":   {func(b *gatewayFixture, v1 string) { b.Await(200, "PATCH", v1, object{"scopes": []string{"read"}}) }, false},
 		"she unsubscribes while v2 is disabled": {func(b *gatewayFixture, v1 string) {
 			b.patch("apis/v2", 200, `{"enabled":false}`)
 			unsubscribe(b, v1)

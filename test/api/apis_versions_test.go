@@ -101,8 +101,8 @@ func TestAVersionThatIsCreatedDisabledGetsItsSubscribersWhenItIsEnabled(t *testi
 	both, granted := path.Base(s.createApp("both")), path.Base(s.createApp("granted"))
 	s.subscribe("orders", object{"application": both})
 	s.subscribe("v2", object{"application": both, "state": "blocked"})
-	s.subscribe("orders", object{"application": granted, "state": "blocked"})
 	s.subscribe("v2", object{"application": granted})
+	s.Expect(201, "POST", "/admin/v1/subscriptions?this_version=true", object{"api": "orders", "application": granted, "state": "blocked"})
 	s.Expect(200, "PATCH", "/admin/v1/apis/v2", object{"enabled": true})
 
 	terms := s.termsAt("v2")

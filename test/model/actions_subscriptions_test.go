@@ -167,6 +167,9 @@ func (w *world) pickHolder() holder {
 
 // sendDecision changes or creates the subscription next, at the server and in the model.
 func (w *world) sendDecision(a *api, next subscription, body object) {
+	if isBlocked := next.state == blocked; isBlocked || a.find(next.holder).state == blocked {
+		defer w.setBlocked(a, next.holder, isBlocked)
+	}
 	if next.id != "" {
 		w.doWithReceipt(w.asAPIDeveloper("publisher"), "decideSubscription", body, next.id)
 		w.setSubscription(a, next)
@@ -242,6 +245,7 @@ func (w *world) unblock() {
 	w.doWithReceipt(w.asAPIDeveloper("publisher"), "unblockSubscription", nil, next.id)
 	next.unblock()
 	w.setSubscription(a, next)
+	w.setBlocked(a, next.holder, false)
 }
 
 func (w *world) hasDeveloper(s *subscription) bool {

@@ -43,7 +43,7 @@ var mutants = []mutant{
 	{"every-version-must-admit", "fsm/policy/audience.go", "return isRefused", "return isRefused != FAULT"},
 	{"any-version-keeps-tokens", "fsm/policy/audience.go",
 		"lost = slices.Clone(scopes)", "if FAULT { return true, nil }; lost = slices.Clone(scopes)"},
-	{"leaving-one-version-ends-all", "fsm/subscribed_tokens.go", "ended.ScopesAt(api)); keeps {", "ended.ScopesAt(api)); keeps && !FAULT {"},
+	{"leaving-one-version-ends-all", "fsm/subscribed_tokens.go", "scopes); keeps {", "scopes); keeps && !FAULT {"},
 }
 
 const faultVariable = "KEYRAFT_MODEL_FAULT"

@@ -28,6 +28,7 @@ type api struct {
 	policy        string
 	hasSandbox    bool
 	draft         *apiDraft // nil if nothing waits
+	first         *api      // the version that it stems from; nil for that one
 	subscriptions []*subscription
 }
 
@@ -56,14 +57,37 @@ func (a *api) confirm() {
 	}
 }
 
-// succeed makes a the new version of earlier. The subscriptions and blocks are copied, and go their own ways from then on.
+// succeed makes a the new version of earlier. The grants and blocks are copied, and a request only where it needs no answer.
 func (m *model) succeed(a, earlier *api) {
+	a.first = cmp.Or(earlier.first, earlier)
 	for _, s := range earlier.subscriptions {
 		copied := *s
 		copied.id = ""
-		a.subscriptions = append(a.subscriptions, &copied)
+		if s.isGranted || a.policy != open {
+			copied.asksForSandbox, copied.asksForProduction = false, false
+		}
+		if !s.isGranted && !copied.isAsking() {
+			copied = subscription{holder: s.holder, state: s.state}
+		}
+		if copied.isGranted || copied.isAsking() || copied.state == blocked {
+			a.subscriptions = append(a.subscriptions, &copied)
+		}
 	}
 	m.addAPI(a)
+}
+
+// setBlocked makes a block, or its end, count at the other versions of an API.
+func (m *model) setBlocked(at *api, h holder, isBlocked bool) {
+	for _, a := range where(m.apis, func(a *api) bool { return a != at && cmp.Or(a.first, a) == cmp.Or(at.first, at) }) {
+		next := *a.find(h)
+		if isBlocked == (next.state == blocked) {
+			continue
+		}
+		if next.state = blocked; !isBlocked {
+			next.unblock()
+		}
+		m.setSubscription(a, next)
+	}
 }
 
 // addAPI puts an API in force. Its blocks reach the tokens that another API with its audience has given.
@@ -278,9 +302,13 @@ func (m *model) setSubscription(a *api, next subscription) {
 		a.subscriptions = append(a.subscriptions, &next)
 	}
 
+	isShared := slices.ContainsFunc(m.apis, func(other *api) bool { return other != a && a.sharesAudienceWith(other) })
 	losesRead := next.state == active && next.lacksRead && !old.lacksRead
 	for i, isSandbox := range [...]bool{false, true} {
 		switch ground := subscriptionOf(next.holder, a, isSandbox); {
+		case isShared && next.state == active && old.covers(isSandbox) && (losesRead || !next.covers(isSandbox)):
+			m.doubt(ground) // a narrowing spares what another API still gives
+			m.doubt(scopesOf(old.holder, a.tenant))
 		case losesRead && old.covers(isSandbox) && a.policy != open:
 			m.end(ground)
 		case a.admitsHolders(isSandbox, next.holder):

@@ -13,7 +13,7 @@ import (
 func APIKey(k *state.APIKey) *match.APIKey {
 	out := &match.APIKey{
 		Hash: APIKeyHash(k), Tenant: k.GetTenant(), Application: k.GetApplication(), APIs: k.OnlyAPIs(), AllScopes: k.GetAllScopes(),
-		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(), Sandbox: k.GetSandbox(),
+		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended() || k.IsForNone(), Sandbox: k.GetSandbox(),
 		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
 	}
 	for _, text := range k.GetNetworks() {

@@ -209,7 +209,7 @@ func (s *Step) listEarlierAPIs(steps map[identity]*Step) (apis []*Step) {
 			if scope == nil || r.kind != kindScope {
 				continue
 			}
-			if api := steps[identity{s.tenant, kindAPI + "/" + textOf(scope.finalMembers(), "api")}]; api != nil {
+			if api := steps[identity{s.tenant, kindAPI + "/" + textOf(scope.finalMembers(), "api")}]; api != nil && !api.isNewVersionOf(s, steps) {
 				apis = append(apis, api)
 			}
 		}

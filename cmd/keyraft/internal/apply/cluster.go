@@ -201,15 +201,15 @@ type stored struct {
 	applicationOwner string
 	sharedBy         string // the tenant that has a client's secrets, if that is another
 
-	hasOverlap      bool  // a client's previous secret is valid
-	isStopped       bool  // an agent
-	isRequest       bool  // a subscription that the caller can ask for, but not decide about
-	hasLostPlan     bool  // a subscription whose API no longer offers its plan
-	isUnconfirmed   bool  // an API, or its draft, waits for an administrator
-	awaitsCopies    bool  // a new version has yet to get the subscriptions of its predecessor
-	wantsProduction bool  // a subscription for the sandbox whose developer has asked for all keys
-	wantedScopes    []any // that a subscription's developer has asked for beyond its own
-	grant           grantedScopes
+	hasOverlap        bool  // a client's previous secret is valid
+	isStopped         bool  // an agent
+	isRequest         bool  // a subscription that the caller can ask for, but not decide about
+	hasLostPlan       bool  // a subscription whose API no longer offers its plan
+	isUnconfirmed     bool  // an API, or its draft, waits for an administrator
+	awaitsSubscribers bool  // a new version has yet to get the subscriptions of its predecessor
+	wantsProduction   bool  // a subscription for the sandbox whose developer has asked for all keys
+	wantedScopes      []any // that a subscription's developer has asked for beyond its own
+	grant             grantedScopes
 }
 
 // read returns an object, or nil if it does not exist.
@@ -278,7 +278,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found.hasLostPlan = hasLostPlan(raw)
 	found.warnings = collectTexts(raw["warnings"], nil)
 	found.isUnconfirmed = raw["unconfirmed"] == true
-	found.awaitsCopies = raw["awaits_subscribers"] == true
+	found.awaitsSubscribers = raw["awaits_subscribers"] == true
 	found.sharedBy = textOf(raw, "shared_by")
 	found.wantsProduction = raw["production_requested"] == true
 	found.wantedScopes, _ = raw["requested_scopes"].([]any)
@@ -303,6 +303,9 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 
 	var err error
 	found.members, err = c.toFileForm(ctx, t, raw)
+	if found.awaitsSubscribers && raw[leftOutMember] != nil && err == nil {
+		found.members[leftOutMember] = raw[leftOutMember]
+	}
 	return found, err
 }
 

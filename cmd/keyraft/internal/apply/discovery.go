@@ -20,6 +20,9 @@ var discoveredMembers = []string{
 	"type", "issuer", "further_issuers", "well_known_url", "endpoints", "certificates", "grant_types", "client_claims", "scope_claims",
 }
 
+// publishedMembers lists those of them that are the server's own word. A check may rightly add to the others.
+var publishedMembers = []string{"issuer", "endpoints", "certificates"}
+
 // keyManagerDefaults holds the defaults that are the same for every type, apart from those in isKnownDefault.
 var keyManagerDefaults = object{"global": false, "token_type": "direct", "permissions": object{"kind": "public"}}
 
@@ -41,7 +44,7 @@ func (d *document) discoveryURL() string {
 // which of the stored values discovery would give.
 func (p *Plan) planDiscovery(ctx context.Context, s *Step) (err error) {
 	if !s.doc.reliesOnDiscovery() {
-		return nil
+		return p.readPublishedKeys(ctx, s)
 	}
 	s.named = slices.Collect(maps.Keys(s.doc.spec))
 
@@ -55,7 +58,39 @@ func (p *Plan) planDiscovery(ctx context.Context, s *Step) (err error) {
 	if isSame(s.doc.spec["ca_certificates"], s.live.members["ca_certificates"]) { // another CA could vouch for another server
 		s.discovered, err = p.cluster.readDiscovered(ctx, s.target)
 	}
+
+	s.published = object{}
+	for _, name := range publishedMembers {
+		s.published[name] = s.discovered[name]
+	}
 	return err
+}
+
+// readPublishedKeys finds the keys of a key manager whose file names its endpoints, but not its certificates.
+func (p *Plan) readPublishedKeys(ctx context.Context, s *Step) error {
+	_, namesKeys := s.doc.spec["certificates"]
+	if !s.isExternalKeyManager() || s.live == nil || namesKeys || s.live.members["certificates"] == nil {
+		return nil
+	}
+	if address := valueAt(s.doc.spec, "endpoints.jwks"); address != nil {
+		s.published = object{"certificates": object{"kind": "jwks", "value": address}}
+		return nil
+	}
+
+	found, err := p.cluster.readDiscovered(ctx, s.target)
+	s.published = object{"certificates": found["certificates"]}
+	return err
+}
+
+// followPublished puts what the server publishes for a member into spec, if the stored value differs. It reports whether the server
+// publishes one.
+func (s *Step) followPublished(spec object, name, path string) bool {
+	published, have := valueAt(s.published, path), valueAt(s.live.members, path)
+	if published != nil && !reflect.DeepEqual(published, have) {
+		spec[name] = replaceMembers(have, published)
+		s.addNote("%s becomes what its server publishes; to keep another value, name it in the file", formatPath(path))
+	}
+	return published != nil
 }
 
 // readDiscovered returns what a stored key manager's server publishes today, or nil if that cannot be read.

@@ -166,7 +166,9 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 	if err := from.nameLostBlocks(ctx, only); err != nil {
 		return fmt.Errorf("read the subscriptions of tenant %s: %w", formatValue(tenant), err)
 	}
-	e.keepCopiesOut(tenant, all)
+	if err := e.keepCopiesOut(ctx, tenant, all); err != nil {
+		return err
+	}
 	return e.addKeepDocuments(ctx, tenant, all)
 }
 

@@ -110,6 +110,7 @@ var kinds = []*kind{
 	{name: kindPlan, noun: "plan", path: "/admin/v1/plans", schema: "PlanMembers", key: "name"},
 	{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
+		omitted:    map[string]string{leftOutMember: "name each in a Keep document, such as Subscription/API/application/NAME"},
 		zeroCounts: []string{"api_keys", "access_tokens"},
 		references: []reference{
 			{"subscription_role", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"operations.scopes", kindScope},
@@ -135,6 +136,7 @@ var kinds = []*kind{
 	},
 	{
 		name: kindSubscription, noun: "subscription", path: "/admin/v1/subscriptions", schema: "SubscriptionMembers", key: "name",
+		omitted:    map[string]string{exceptVersionsMember: "describe the subscription to that version, with its state"},
 		references: []reference{{"api", kindAPI}, {"application", kindApplication}, {"key_manager", kindKeyManager}, {"client_id", kindClient}},
 	},
 	{

@@ -68,9 +68,11 @@ type Step struct {
 	named      []string // the members that the file has itself
 	discovers  bool     // the step takes the endpoints from its server
 	discovered object   // otherwise: what that server publishes; nil if unknown
+	published  object   // the values that its unnamed members must have, as far as they are known
 
 	declinesOwner bool // it creates an application, which would otherwise belong to the administrator's access token
-	isCopy        bool // its subscription is one that a new version takes over from its predecessor
+
+	leftOut []string // of a new version: the subscribers that Keep documents name, as in application/NAME
 
 	result *stored // the object once the step has written it
 
@@ -102,12 +104,16 @@ type Plan struct {
 	// AccessChanges says who loses or gains an API by all steps together, and what needs a yes. The caller sets it after Rehearse.
 	AccessChanges admin.AccessChanges `json:"access_changes,omitzero"`
 
-	cluster    *cluster
-	options    Options
-	records    map[identity]*ownership
-	newTenants map[string]bool
-	described  map[identity]*Step
-	problems   Problems
+	cluster      *cluster
+	options      Options
+	records      map[identity]*ownership
+	newTenants   map[string]bool
+	described    map[identity]*Step
+	kept         map[identity]bool    // by Keep documents
+	pruned       map[identity]bool    // the objects that the plan deletes
+	describedIDs map[identity]bool    // of the subscriptions in the files that exist
+	subscribers  map[identity][]*Step // the steps of subscriptions, by the part of their name behind the API
+	problems     Problems
 
 	isTrial      bool // its requests go to a dry run
 	needsOrder   bool // a dry run of several steps at once has failed
@@ -131,11 +137,11 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 	}
 	p := &Plan{
 		Owner: f.owner, Steps: []*Step{}, cluster: c, options: o,
-		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{},
+		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{}, kept: f.kept,
 	}
 	stages := []func(context.Context, *Folder) error{
 		p.checkDocuments, p.readTenants, p.checkRoom, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
-		p.planGainedScopes, p.checkSteps, p.noteOtherCallers, p.planCopiedSubscriptions,
+		p.planGainedScopes, p.checkSteps, p.noteOtherCallers,
 	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
@@ -238,9 +244,11 @@ func (p *Plan) checkRoom(_ context.Context, f *Folder) error {
 }
 
 func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
+	leftOut := f.listLeftOut()
 	for _, d := range f.documents {
 		s := newStep(Create, d.target)
 		s.doc = d
+		s.leftOut = leftOut[d.identify()]
 		s.record = p.records[d.identify()]
 		p.described[d.identify()] = s
 		p.Steps = append(p.Steps, s)
@@ -271,6 +279,9 @@ func (p *Plan) planDocument(ctx context.Context, s *Step) (err error) {
 		return err
 	}
 	if err := p.planDiscovery(ctx, s); err != nil {
+		return err
+	}
+	if err := p.planLeftOut(ctx, s); err != nil {
 		return err
 	}
 	if err := p.resetUnnamed(ctx, s); err != nil {

@@ -70,6 +70,7 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 	sorted := make([]*Step, 0, len(steps))
 	done := map[*Step]bool{} // false while the step's references are being visited
 	freed := listFreedContexts(steps)
+	writes := listSubscriptionWrites(steps)
 	var later []*Step
 	var visit func(s *Step)
 	visit = func(s *Step) {
@@ -83,6 +84,9 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 		}
 		for _, api := range slices.Concat(s.listEarlierAPIs(byIdentity), freed.neededBy(s)) {
 			visit(api)
+		}
+		for _, other := range writes.neededBy(s, byIdentity, done) {
+			visit(other)
 		}
 
 		for _, r := range s.kind.references {
@@ -150,6 +154,7 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 		}
 	}
 
+	p.pruned = deleted
 	return p.inspect(p.Steps, func(p *Plan, s *Step) error {
 		if s.doc == nil || s.first != nil {
 			return nil

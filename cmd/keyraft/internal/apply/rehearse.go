@@ -95,8 +95,11 @@ func (r *rehearsal) try(ctx context.Context, s *Step) error {
 
 	refusal, _ := errors.AsType[*Refusal](err)
 	switch {
+	case err == nil && s.Action == Delete:
+		s.Notes = append(s.Notes, step.Notes...)
 	case err == nil && step.result == nil:
 	case err == nil && s.isIdle(step.result):
+		s.noteUnstoredLeftOut(step.result)
 		for _, c := range s.Changes {
 			s.noteStoredForm(c)
 		}

@@ -38,9 +38,6 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 
 	switch s.Action {
 	case Delete:
-		if s.isCopy {
-			return p.deleteCopy(ctx, s)
-		}
 		return p.deleteObject(ctx, s)
 	case Release:
 		return p.deleteRecord(ctx, s)
@@ -49,7 +46,10 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 		return nil
 	}
 
-	if err := p.adoptCopiedSubscription(ctx, s); err != nil {
+	if err := p.adoptSubscription(ctx, s); err != nil {
+		return err
+	}
+	if err := p.resolveLeftOut(ctx, s); err != nil {
 		return err
 	}
 	if s.first != nil {
@@ -147,7 +147,11 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 		if r.Method == http.MethodPost && p.arrivesDeprecated(s) {
 			r.Path += "?ignore_deprecation=true"
 		}
-		result, err := p.cluster.writeSubscription(ctx, s, r)
+		spared, err := p.listSparedVersions(ctx, s)
+		if err != nil {
+			return nil, nil, err
+		}
+		result, err := p.cluster.writeSubscription(ctx, s, r, spared)
 		return result, sent, err
 	}
 
@@ -228,7 +232,7 @@ func (p *Plan) saveRecord(ctx context.Context, s *Step, current *stored, sent ob
 	_, setsGlobal := sent["global"]
 	mayLapse := setsOwner || setsGlobal // these decide who may delete the object
 	switch {
-	case p.Owner == "", s.isCopy, current.isRequest, p.owns(s) && s.record.canStandFor(next) && !mayLapse:
+	case p.Owner == "", current.isRequest, p.owns(s) && s.record.canStandFor(next) && !mayLapse:
 		return nil
 	case s.record != nil:
 		r = Request{Method: http.MethodPatch, Path: ownershipPath(s.identify()), Body: next, IfMatch: s.record.etag()}
@@ -243,9 +247,9 @@ func (p *Plan) saveRecord(ctx context.Context, s *Step, current *stored, sent ob
 
 // noteStoredForm explains a difference that is left after the server has received the file's value.
 func (s *Step) noteStoredForm(c Change) {
-	isOnlyRead := s.kind.name == kindIssuer && c.Member == "metadata" // the server keeps the certificates in it
-	mayBeHidden := s.kind.name == "Webhook" && c.Member == "url"      // from readers, since it can hold a credential
-	if c.To != nil && !isOnlyRead && !mayBeHidden {                   // null asks for the default, whatever that is
+	isOnlyRead := s.kind.name == kindIssuer && c.Member == "metadata"            // the server keeps the certificates in it
+	mayBeHidden := s.kind.name == "Webhook" && c.Member == "url"                 // from readers, since it can hold a credential
+	if c.To != nil && c.Member != leftOutMember && !isOnlyRead && !mayBeHidden { // null asks for the default, whatever that is
 		s.addNote("the server has stored %s as %s; write it that way", formatPath(c.Member), formatShort(c.From))
 	}
 }
@@ -264,9 +268,15 @@ func (p *Plan) deleteObject(ctx context.Context, s *Step) error {
 	case record.Generation != s.record.Generation:
 		return errChanged
 	case current == nil:
+	case s.kind.name == kindSubscription && current.members["state"] == "blocked" && p.blocksSubscriberOf(s):
+		s.addNote("it stays, because this run has blocked its subscriber at every version")
+		return nil
 	case current.createdAt != s.live.createdAt || !reflect.DeepEqual(current.members, s.live.members):
 		return errChanged
 	default:
+		if err := p.deleteCopies(ctx, s, current); err != nil {
+			return err
+		}
 		if _, err := p.cluster.call(ctx, Request{Method: http.MethodDelete, Path: current.path, IfMatch: current.etag}); err != nil {
 			return err
 		}

@@ -170,7 +170,7 @@ func (s *Step) completeSubscription() {
 }
 
 // writeSubscription sends r, which creates or changes a subscription. A caller who cannot decide about it asks for it instead.
-func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*stored, error) {
+func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request, spared []string) (*stored, error) {
 	body, err := c.resolveSubscriber(ctx, s.target)
 	if err != nil {
 		return nil, err
@@ -182,6 +182,9 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 	}
 	if r.Method == http.MethodPost {
 		r.Body = body
+	}
+	if patch, ok := r.Body.(object); ok && len(spared) > 0 {
+		r.Body = mergePatch(patch, object{exceptVersionsMember: spared})
 	}
 
 	if s.live == nil || !s.live.isRequest {
@@ -224,39 +227,20 @@ func (p *Plan) arrivesDeprecated(s *Step) bool {
 	return api.live == nil || api.live.members["deprecated"] != true
 }
 
-// adoptCopiedSubscription plans the creation of a subscription anew if an earlier step has copied it to a new version of its API.
-func (p *Plan) adoptCopiedSubscription(ctx context.Context, s *Step) error {
-	if s.kind.name != kindSubscription || s.Action != Create {
-		return nil
-	}
-	api := p.described[identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "api")}]
-	if api == nil || !api.IsChange() || api.doc.spec["succeeds"] == nil {
-		return nil
-	}
-	if s.isCopy {
-		if err := p.fitCopy(ctx, s); err != nil {
-			return err
-		}
-	}
-
-	copied, err := p.cluster.read(ctx, s.target)
-	if err != nil || copied == nil {
-		return err
-	}
-	s.live = copied
-	if err := p.resetUnnamed(ctx, s); err != nil {
-		return err
-	}
-	s.Changes = s.doc.compare(copied.members)
-	return nil
-}
-
-// checkSubscriptions spares blocks, and notes what a reader of the files would not expect.
+// checkSubscriptions indexes their steps, spares blocks, and notes what a reader of the files would not expect.
 func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
+	p.subscribers, p.describedIDs = map[identity][]*Step{}, map[identity]bool{}
 	for _, s := range p.Steps {
-		if s.kind.name != kindSubscription || s.live == nil {
+		if s.kind.name != kindSubscription {
 			continue
 		}
+		if p.subscribers[s.subscriber()] = append(p.subscribers[s.subscriber()], s); s.live == nil {
+			continue
+		}
+		if s.doc != nil {
+			p.describedIDs[identity{s.tenant, s.live.id}] = true
+		}
+
 		switch state := s.live.members["state"]; {
 		case s.Action == Delete && state == "blocked":
 			s.Action = Keep // and not Release, as it may become active again
@@ -280,7 +264,9 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 		return nil, err
 	}
 
+	unblocked := listUnblocked(all)
 	for _, raw := range all {
+		isException := unblocked[nameSubscription(raw)]
 		if raw["application"] != nil {
 			name, err := e.cluster.nameApplication(ctx, tenant, raw)
 			if err != nil {
@@ -292,7 +278,7 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 			raw["application"] = cmp.Or(name, textOf(raw, "application"))
 		}
 
-		if raw["state"] == "active" { // or else the file would lift a later block
+		if raw["state"] == "active" && !isException { // or else the file would lift a later block
 			delete(raw, "state")
 		}
 		if raw["all_scopes"] == true || raw["key_type"] == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 )
 
 // checkAPIOfScope refuses a scope whose file names an API that it has left, or would leave in this run. The server gives the scopes of
@@ -51,28 +52,65 @@ func (p *Plan) findAPIWithScope(scope *Step) *Step {
 	return nil
 }
 
-// becomesNewVersion reports whether the step makes an enabled API succeed another.
-func (s *Step) becomesNewVersion() bool {
+func listScopesOfAPI(members object) (scopes []string) {
+	for _, r := range findKind(kindAPI).references {
+		if r.kind == kindScope {
+			scopes = append(scopes, collectTexts(members, strings.Split(r.path, "."))...)
+		}
+	}
+	return scopes
+}
+
+// awaitsSubscribers reports whether the step is that of a version which the server has yet to give its subscribers.
+func (s *Step) awaitsSubscribers() bool {
 	if s.kind.name != kindAPI || s.doc == nil || s.first != nil {
 		return false
 	}
 
 	earlier := textOf(s.doc.spec, "succeeds")
-	if earlier == "" || s.finalMembers()["enabled"] == false {
-		return false
-	}
-	return s.live == nil || textOf(s.live.members, "succeeds") != earlier
+	return earlier != "" && (s.live == nil || s.live.awaitsSubscribers || textOf(s.live.members, "succeeds") != earlier)
 }
 
-// awaitsCopies reports whether the step is that of a version which has yet to get the subscriptions of its predecessor.
-func (s *Step) awaitsCopies() bool {
-	if s.kind.name != kindAPI || s.doc == nil || s.first != nil {
-		return false
-	}
+// subscriptionWrites holds the steps that write subscriptions, by their API.
+type subscriptionWrites map[identity][]*Step
 
-	earlier := textOf(s.doc.spec, "succeeds")
-	return earlier != "" && (s.live == nil || s.live.awaitsCopies || textOf(s.live.members, "succeeds") != earlier)
+func listSubscriptionWrites(steps []*Step) subscriptionWrites {
+	writes := subscriptionWrites{}
+	for _, s := range steps {
+		if s.kind.name == kindSubscription && s.doc != nil && s.IsChange() {
+			api := identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "api")}
+			writes[api] = append(writes[api], s)
+		}
+	}
+	return writes
 }
 
-// getsCopies reports whether the server copies them in this step, provided that the version needs no confirmation.
-func (s *Step) getsCopies() bool { return s.awaitsCopies() && s.finalMembers()["enabled"] != false }
+// neededBy returns the steps that come before a new version, so that one run ends like two: the subscriptions of its predecessor,
+// after all their clients.
+func (w subscriptionWrites) neededBy(s *Step, steps map[identity]*Step, done map[*Step]bool) (needed []*Step) {
+	if !s.awaitsSubscribers() {
+		return nil
+	}
+	earlier := identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "succeeds")}
+	if api := steps[earlier]; api != nil && !done[api] { // it needs this one in turn
+		return nil
+	}
+
+	for _, subscription := range w[earlier] {
+		if client := steps[identity{s.tenant, kindClient + "/" + textOf(subscription.doc.spec, "client_id")}]; client != nil {
+			needed = append(needed, client)
+		}
+	}
+	return append(needed, w[earlier]...)
+}
+
+// isNewVersionOf reports whether the step is that of a version which awaits its subscribers, and stems from the API of another step.
+func (s *Step) isNewVersionOf(earlier *Step, steps map[identity]*Step) bool {
+	for seen := map[*Step]bool{}; s != nil && s.awaitsSubscribers() && !seen[s]; {
+		seen[s] = true
+		if s = steps[identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "succeeds")}]; s == earlier {
+			return true
+		}
+	}
+	return false
+}

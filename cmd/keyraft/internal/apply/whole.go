@@ -78,6 +78,9 @@ func (p *Plan) resetMembers(s *Step, spec, live object, parent string) {
 		case s.kind.name == kindGateway && isEmpty(have): // it has no update that could be tried
 		case !s.mayBeFilledIn(path):
 			spec[name] = nil
+		case s.followPublished(spec, name, path):
+		case path == "certificates" && !s.discovers:
+			s.addException("its keys stay, and nothing says that they are its server's; name certificates in the file to manage them")
 		case !s.isDiscovered(path) && !p.cluster.isKnownDefault(s.live.members["type"], path, have):
 			s.addNote("%s stays %s, which discovery or the check may have filled in; name it in the file to manage it",
 				formatPath(path), formatShort(have))

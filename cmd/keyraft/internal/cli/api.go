@@ -19,7 +19,8 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
 			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
 			{"version", "version", "API version; replaces {version} in the context", false},
-			{"succeeds", "succeeds", "earlier version, whose subscriptions and blocks are copied once", false},
+			{"succeeds", "succeeds", "earlier version, whose grants and blocks are copied once", false},
+			{"leave-out", "left_out", "subscribers whose grants a new version does not copy: application/ID, or client/KEY-MANAGER/ID", true},
 			{"context", "context", "path below which the API is served, such as /orders", false},
 			{"title", "title", "what the catalogue calls it; its name by default", false},
 			{"description", "description", "text for the catalogue, in Markdown", false},
@@ -62,8 +63,9 @@ func newAPIVersionCommand(kind resourceKind, dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "new-version API NEW-NAME", Short: "Publish a new version of an API, with its settings and subscribers",
 		Long: `Publish a new version of an API. It gets the settings, operations and document of the old one,
-except those that you give here, and needs a context of its own. The subscriptions and blocks
-are copied once, when it comes into force. The old version and its callers stay as they are.`,
+except those that you give here, and needs a context of its own. What is closed stays closed.
+The grants and blocks are copied once, when it comes into force, and each version counts its
+own quota. The old version and its callers stay as they are.`,
 		Example: "  keyraft api new-version orders orders-v2 --version v2 --context /v2/orders --backend http://orders-v2.internal",
 		Args:    requireArgs("API", "NEW-NAME"),
 	}
@@ -105,7 +107,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("deprecated", false, "take no new subscribers, and tell the callers; false also removes the sunset (deprecated)")
 	f.String("sunset", "", sunsetHelp)
-	f.Bool("enabled", true, "set to false to have gateways refuse every token for this API; a service that checks tokens itself does not notice (enabled)")
+	f.Bool("enabled", true, "set to false to have gateways refuse every token for this API, and to issue no new ones; 'disable --revoke' also ends the present ones (enabled)")
 }
 
 // setAPIFields copies the flags of addAPIFlags into the request body, if they were given.

@@ -117,7 +117,7 @@ func TestANewVersionGetsTheSameCopiesInOneRunAsInTwo(t *testing.T) {
 		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: z1, application: Till}}")
 	files := joinDocuments(first, "{kind: API, name: a2, spec: {succeeds: z1}}", "{kind: Subscription, spec: {api: a2, application: Till}}")
 
-	root.apply(0, files).says("a new version gets it as a copy")
+	root.apply(0, files)
 	root.apply(0, files).says("the cluster matches the files")
 	inOneRun := root.listStates("a2")
 	assert.Equal(t, map[string]string{"Shop": "active", "Thief": "blocked", "Till": "active"}, inOneRun)
@@ -145,9 +145,9 @@ func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
 	root.apply(0, first)
 	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}", "{kind: API, name: v3, spec: {succeeds: v2}}",
 		"{kind: Keep, name: Subscription/v2/application/Desk}", "{kind: Keep, name: Subscription/v3/application/Till}",
-		"{kind: Keep, name: Subscription/v2/application/Unknown}", "{kind: Keep, name: Subscription/v2/client/c}")
+		"{kind: Keep, name: Subscription/v2/application/Unknown}", "{kind: Keep, name: Subscription/v2/client/resident/c}")
 
-	root.apply(0, files).says("a Keep document leaves it out", `Unknown" leaves nothing out`, `client/c" leaves nothing out`)
+	root.apply(0, files).says("set left_out", "v1 has no such subscriber", "application/Unknown, client/resident/c")
 
 	assert.Empty(t, root.listStates("v3"))
 	assert.Equal(t, map[string]string{"Till": "active"}, root.listStates("v2"))
@@ -155,9 +155,9 @@ func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
 
 	root.apply(0, files).says("the cluster matches the files")
 
-	t.Log("one that somebody adds later stays, and so does one that an interrupted run has left")
+	t.Log("one that somebody adds later stays")
 	root.line(0, "subscription create v2 --application Desk")
-	root.apply(0, files, "--prune").says(`"Desk"`, "exists and stays")
+	root.apply(0, files, "--prune").says("No changes")
 	assert.Len(t, root.listStates("v2"), 2)
 
 	t.Log("a version that is enabled later gets its copies then")
@@ -168,7 +168,7 @@ func TestAKeepDocumentLeavesOutTheCopyOfAnEarlierSubscription(t *testing.T) {
 	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v4"))
 }
 
-func TestThePlanSaysThatAKeepDocumentLeavesOutABlock(t *testing.T) {
+func TestAKeepDocumentLeavesOutNoBlock(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)
 	root.shortenOpenAPI(t)
@@ -177,13 +177,12 @@ func TestThePlanSaysThatAKeepDocumentLeavesOutABlock(t *testing.T) {
 	root.apply(0, first)
 
 	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}", "{kind: Keep, name: Subscription/v2/application/Thief}")
-	root.apply(0, files, "--yes").says("it is a block, which then does not hold")
+	root.apply(0, files, "--yes")
 
-	assert.Empty(t, root.listStates("v2"))
-	assert.Equal(t, map[string]string{"Thief": "blocked"}, root.listStates("v1"))
+	assert.Equal(t, map[string]string{"Thief": "blocked"}, root.listStates("v2"))
 }
 
-func TestADevelopersNewVersionCannotLeaveOutACopy(t *testing.T) {
+func TestADevelopersNewVersionLeavesOutACopy(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)
 	root.shortenOpenAPI(t)
@@ -191,30 +190,15 @@ func TestADevelopersNewVersionCannotLeaveOutACopy(t *testing.T) {
 	const first = "{kind: API, name: v1}"
 	ann.apply(0, first)
 	root.line(0, "api confirm v1")
-	root.apply(0, joinDocuments("{kind: Application, name: Desk}", "{kind: Subscription, spec: {api: v1, application: Desk}}"))
-	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}")
+	root.apply(0, joinDocuments("{kind: Application, name: Desk}", "{kind: Subscription, spec: {api: v1, application: Desk}}",
+		"{kind: Client, name: till}", "{kind: Subscription, spec: {api: v1, client_id: till}}"))
+	files := joinDocuments(first, "{kind: API, name: v2, spec: {succeeds: v1}}", "{kind: Keep, name: Subscription/v2/client/resident/till}")
 
-	withKeep := joinDocuments(files, "{kind: Keep, name: Subscription/v2/application/Desk}")
-	assert.Empty(t, ann.apply(2, withKeep).says(`"Subscription/v2/application/Desk" works only if`, "keyraft subscription delete").writes)
-
-	t.Log("nor can anybody while the version waits")
 	ann.apply(0, files)
-	ann.apply(2, withKeep).says("works only if")
-	nameOwner := strings.NewReplacer("name: v1}", "name: v1, spec: {owner: ann}}", "succeeds: v1", "succeeds: v1, owner: ann")
-	root.apply(2, nameOwner.Replace(withKeep)).says("works only if")
-
-	t.Log("a subscription of its own is no copy")
-	root.apply(0, joinDocuments("{kind: Application, name: Till}", "{kind: Subscription, spec: {api: v2, application: Till}}"))
-	root.apply(0, joinDocuments(nameOwner.Replace(files), "{kind: Keep, name: Subscription/v2/application/Till}"))
-	root.line(0, "subscription delete v2 --application Till --yes")
 	root.line(0, "api confirm v2")
-	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v2"))
 
-	t.Log("afterwards, the document is in nobody's way")
-	ann.line(0, "subscription delete v2 --application Desk --yes")
-	ann.apply(0, strings.Replace(withKeep, "succeeds: v1", "succeeds: v1, enabled: false", 1), "--yes")
-	ann.apply(0, strings.Replace(withKeep, "succeeds: v1", "succeeds: v1, enabled: true", 1), "--yes")
-	assert.Empty(t, root.listStates("v2"))
+	assert.Equal(t, map[string]string{"Desk": "active"}, root.listStates("v2"))
+	ann.apply(0, files).says("No changes")
 }
 
 func TestAnExportLeavesOutNoCopyThatHasYetToCome(t *testing.T) {

@@ -84,9 +84,41 @@ func TestAKeyManagersSecretGoesOnlyToDiscoveredAddresses(t *testing.T) {
 	assert.NotContains(t, e.Expect(200, "GET", "/admin/v1/key-managers/sso", nil).Body, "/realms/shop")
 
 	e.Expect(200, "PATCH", "/admin/v1/key-managers/sso", `{"endpoints":{"token":"`+server.URL+`/thief"},"connection":{"client_secret":"x"}}`)
-	e.apply(0, file("next"), "--dry-run").says("endpoints.token stays")
-	e.apply(2, file("next"), "--update-secrets").says("the secret could go there").wroteNothing()
 	assert.Contains(t, e.run(0, "export", "--kind", "KeyManager").out, "/thief")
+	e.apply(2, file("next"), "--dry-run").says("--update-secrets")
+	e.apply(0, file("next"), "--update-secrets", "--yes").says("endpoints.token becomes what its server publishes")
+	assert.NotContains(t, e.Expect(200, "GET", "/admin/v1/key-managers/sso", nil).Body, "/thief")
+
+	e.Expect(200, "PATCH", "/admin/v1/key-managers/sso", `{"endpoints":{"revoke":"`+server.URL+`/thief"},"connection":{"client_secret":"x"}}`)
+	e.apply(0, file("next"), "--dry-run").says("endpoints.revoke stays")
+	e.apply(2, file("next"), "--update-secrets").says("the secret could go there").wroteNothing()
+}
+
+func TestKeysThatDifferFromThePublishedOnesAreADifference(t *testing.T) {
+	t.Parallel()
+	e, server := startDiscovery(t)
+	for name, more := range map[string]string{
+		"discovered": "", "named": `, type: oidc, endpoints: {jwks: "` + server.URL + `/named/keys"}`,
+		"partly": `, type: oidc, endpoints: {token: "` + server.URL + `/partly/token"}`,
+	} {
+		issuer := server.URL + "/" + name
+		file := func(more string) string {
+			return `{kind: KeyManager, name: ` + name + `, spec: {issuer: "` + issuer + `"` + more + `}}`
+		}
+		keys := func(path string) string { return `{"kind":"jwks","value":"` + issuer + path + `"}` }
+		e.apply(0, file(more+", certificates: "+keys("/keys")))
+		e.apply(0, file(more), "--dry-run").says(matches)
+
+		e.Expect(200, "PATCH", "/admin/v1/key-managers/"+name, `{"certificates":`+keys("/others")+`}`)
+		e.apply(0, file(more+", certificates: "+keys("/others")), "--dry-run").says(matches)
+		e.apply(3, file(more), "--dry-run").says("certificates becomes what its server publishes")
+		e.apply(0, file(more), "--yes")
+		expectFields(t, e.Client, "key-managers/"+name, keys("/keys"))
+	}
+
+	server.Close()
+	down := e.apply(0, `{kind: KeyManager, name: discovered, spec: {issuer: "`+server.URL+`/discovered"}}`, "--dry-run")
+	assert.NotContains(t, down.says("nothing says that they are its server's").out, "matches the files")
 }
 
 func TestDiscoverySaysWhatIsWrongWithAnIssuer(t *testing.T) {

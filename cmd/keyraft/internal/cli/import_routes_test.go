@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -235,4 +236,61 @@ routes:
 	}, map[string]string{"shop": gatewayKeys["shop"], "nobody": ""}, s.inHeader("apikey"))
 	s.proxy.Expect(200, "GET", "/feed", nil, "Upgrade", "websocket")
 	s.proxy.Expect(401, "GET", "/app/reports", nil, "Upgrade", "websocket")
+}
+
+func TestAnImportedKeyWorksOnlyAtTheAPIsOfItsRoutes(t *testing.T) {
+	t.Parallel()
+	kong := func(names ...string) (services string) {
+		for _, name := range names {
+			services += fmt.Sprintf("\n  - {name: %s, url: 'http://orders.internal:8080', "+
+				"routes: [{paths: [/%[1]s], strip_path: false, plugins: [name: key-auth]}]}", name)
+		}
+		return kongWithShop(services)
+	}
+	apisix := func(names ...string) string {
+		text := "consumers: [{username: shop, plugins: {key-auth: {key: " + gatewayKeys["shop"] + "}}}]\nroutes:"
+		for _, name := range names {
+			text += fmt.Sprintf("\n  - {name: %s, uri: /%[1]s/*, upstream: {nodes: {'orders.internal:8080': 1}}, plugins: {key-auth: {}}}", name)
+		}
+		return text
+	}
+	many := []string{"weather"}
+	for i := range 40 {
+		many = append(many, fmt.Sprint("more", i))
+	}
+
+	for product, c := range map[string]struct {
+		write func(...string) string
+		first []string
+	}{"kong": {kong, many}, "apisix": {apisix, many[:1]}} {
+		t.Run(product, func(t *testing.T) {
+			t.Parallel()
+			s := startSite(t)
+			s.admin.Expect(201, "POST", "/admin/v1/apis",
+				s.backends.Replace(`{"name":"staff","context":"/staff","subscription":"open","backend":"http://site.internal:8080"}`))
+			doors := []door{{"GET /weather/1", "shop", "orders /weather/1"}, {"GET /staff/1", "", ""}}
+
+			if product == "apisix" {
+				s.migrate(0, product, s.write(c.write()+" [{name: news, uri: /news/*, upstream: {nodes: {'site.internal:8080': 1}}}]"))
+				s.expectDoors(doors[1:], gatewayKeys, s.inHeader("apikey")) // its consumer has no route yet
+			}
+			s.migrate(0, product, s.write(c.write(c.first...)))
+			s.expectDoors(doors, gatewayKeys, s.inHeader("apikey"))
+
+			s.migrate(0, product, s.write(c.write(slices.Concat(c.first, []string{"tides"})...)))
+			s.expectDoors(append(doors, door{"GET /tides/1", "shop", "orders /tides/1"}), gatewayKeys, s.inHeader("apikey"))
+		})
+	}
+}
+
+func TestAnImportedKeyNamesItsAPIsAtLevel2(t *testing.T) {
+	t.Parallel()
+	admin := apitest.Start(t, map[string]string{"dev": "true", "open-feature-level": "false"}).Admin(t)
+	file := filepath.Join(t.TempDir(), "kong.yaml")
+	writeTestFile(t, file, kongWithShop(`
+  - {name: weather, url: "http://orders.internal:8080", routes: [{paths: [/weather], plugins: [name: key-auth]}]}`))
+
+	runMigration(t, admin, 0, "kong", file)
+
+	assert.Contains(t, admin.Expect(200, "GET", "/admin/v1/api-keys", nil).Body, `"apis":["weather"]`)
 }

@@ -46,6 +46,7 @@ record, its name works too.`,
 	addBinCommands(root, dial)
 	addConfirmLockout(root)
 	addNewScopesFlags(root)
+	addAPIDisableFlags(root, dial)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	adjustBuiltinCommands(root)

@@ -69,10 +69,11 @@ func (f *subscriberFlags) buildFilter(api string) admin.ListSubscriptionsParams 
 // subscriptionChange is a command about one subscription.
 type subscriptionChange struct {
 	*api
-	filter admin.ListSubscriptionsParams
-	stored *visibleSubscription // nil if there is none
-	plan   *string              // nil without --plan
-	pairs  []string             // of --set
+	filter   admin.ListSubscriptionsParams
+	stored   *visibleSubscription // nil if there is none
+	plan     *string              // nil without --plan
+	pairs    []string             // of --set
+	versions string               // the query parameter for --this-version or --all-versions, or ""
 }
 
 // newSubscriptionChangeCommand builds a command that looks a subscription up, and then calls change.
@@ -102,12 +103,23 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 			if set := cmd.Flag("set"); set != nil {
 				x.pairs = valuesOf(set)
 			}
+			x.versions = chooseVersions(cmd)
 			return change(cmd.Context(), x)
 		}),
 	}
 
 	who.add(cmd)
 	return cmd
+}
+
+// write is runReviewed for the versions that the user has chosen.
+func (x subscriptionChange) write(ctx context.Context, r admin.Request, question string, show view) error {
+	if x.versions != "" {
+		query := url.Values{x.versions: {"true"}}
+		maps.Copy(query, r.Query)
+		r.Query = query
+	}
+	return x.runReviewed(ctx, r, question, show)
 }
 
 // buildDecision returns the request that creates or changes the subscription. An empty state or key type stays as it is.
@@ -278,8 +290,10 @@ func newSubscriptionBlockCommand(dial dialer) *cobra.Command {
 			if r.Query, err = wait.buildQuery(); err != nil {
 				return err
 			}
-			return x.runReviewed(ctx, r, "", wait.asReceiptOr("blocked"))
+			return x.write(ctx, r, "", failIfVersionIsLeft(wait.asReceiptOr("blocked")))
 		})
+	cmd.Long = cmd.Short + ". The block holds for all versions of the API, also later ones."
+	addThisVersionFlag(cmd, "block it only at this version of the API")
 	wait.add(cmd)
 	return cmd
 }
@@ -302,8 +316,10 @@ func newSubscriptionDeleteCommand(dial dialer) *cobra.Command {
 			}
 			r := admin.Request{Method: http.MethodDelete, Path: x.stored.collection + "/" + url.PathEscape(x.stored.ID), Query: query}
 			r.IfMatch = x.stored.etag()
-			return x.runReviewed(ctx, r, consequence, wait.asReceiptOr("deleted"))
+			x.warnOfOtherVersions(ctx)
+			return x.write(ctx, r, consequence, wait.asReceiptOr("deleted"))
 		})
+	addAllVersionsFlag(cmd, "end it at every version of the API")
 	wait.add(cmd)
 	return cmd
 }
@@ -350,7 +366,7 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 				{"API", "api", nil}, {"APPLICATION", "application_name", nil}, {"APPLICATION ID", "application", nil},
 				{"CLIENT ID", "client_id", nil}, {"KEY MANAGER", "key_manager", nil}, {"STATE", "state", nil}, {"KEY TYPE", "key_type", nil},
 				{"PRODUCTION REQUESTED", "production_requested", nil}, {"SCOPES", "scopes", nil}, {"SCOPES REQUESTED", "requested_scopes", nil},
-				{"SCOPES MISSING", "missing_scopes", nil},
+				{"SCOPES MISSING", "missing_scopes", nil}, {"NOT BLOCKED AT", "not_blocked_at", nil},
 				{"REQUESTER", "requester", func(raw json.RawMessage) string { return oneLine(cmp.Or(formatRequester(raw), "-")) }},
 				{"PLAN", "effective_plan", formatPlanName}, {"MESSAGE", "message", nil}, {"REASON", "reason", nil},
 			}

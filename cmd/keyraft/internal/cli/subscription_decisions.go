@@ -75,9 +75,9 @@ func (x subscriptionChange) decide(ctx context.Context, r admin.Request, questio
 	}
 
 	if len(r.Query) > 0 {
-		return x.runReviewed(ctx, r, question, wait.asReceiptOr(done))
+		return x.write(ctx, r, question, wait.asReceiptOr(done))
 	}
-	return x.runReviewed(ctx, r, question, asObject)
+	return x.write(ctx, r, question, asObject)
 }
 
 func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
@@ -93,11 +93,15 @@ func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
 			if x.stored == nil {
 				return errNoSubscription
 			}
+			if namesTerms && wait.isSet() { // otherwise the answer says it
+				x.warnOfOtherVersions(ctx)
+			}
 			return x.decide(ctx, x.buildDecision("", keyType.value(), scopes), "", &wait, "updated")
 		})
 	cmd.Long = cmd.Short + ". A block stays, and so does a request for more."
 	cmd.Example = "  keyraft subscription update orders --application Shop --plan gold\n" +
 		"  keyraft subscription update orders --application Shop --scope orders:read --wait gateways --yes"
+	addAllVersionsFlag(cmd, "change it at every version of the API that it is granted")
 	addPlanFlag(cmd)
 	scopes.add(cmd)
 	cmd.Flags().StringArray("set", nil, setHelp)
@@ -120,10 +124,11 @@ func newSubscriptionUnblockCommand(dial dialer) *cobra.Command {
 				return err
 			}
 			if x.stored.KeyType == "" && len(r.Query) == 0 {
-				return x.runReviewed(ctx, r, "", asResult("unblocked; nothing is granted"))
+				return x.write(ctx, r, "", asResult("unblocked; nothing is granted"))
 			}
 			return x.decide(ctx, r, "", &wait, "unblocked")
 		})
+	addThisVersionFlag(cmd, "lift it only at this version of the API, and not at all of them")
 	wait.add(cmd)
 	return cmd
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/apis/applications"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -87,15 +88,39 @@ func (m *Importer) idOfAPIKey(key string) string {
 }
 
 // NewAPIKeyRow returns the row that gives another gateway's API key to an application that has been imported. Only its hash is sent.
-func (m *Importer) NewAPIKeyRow(app *Row, name, key string) *Row {
+// The key works at these APIs, and at those to which the application is subscribed later, but not at the tenant's other open APIs.
+func (m *Importer) NewAPIKeyRow(app *Row, name, key string, apis []string) *Row {
 	sum := sha256.Sum256([]byte(key))
 	r := &Row{Name: name, origin: hex.EncodeToString(sum[:])}
 	if r.RefuseWithout(KindApplication, app) {
 		r.path = applicationsPath + "/" + app.ID + "/api-keys"
 		r.Body = record{"key_sha256": r.origin}
 		r.find = m.findIn(r.path, nil, "id", m.idOfAPIKey(key))
+		r.limitKeyTo(SortedSet(apis))
 	}
 	return r
+}
+
+// atSubscriptions is the member of an API key by which it works at more APIs than it names.
+const atSubscriptions = "at_subscriptions"
+
+func (r *Row) limitKeyTo(apis []string) {
+	r.Initial = record{}
+	r.SetIfSupported(atSubscriptions, true)
+	if len(apis) <= state.MaxAPIKeyAPIs {
+		r.Body["apis"] = apis
+		return
+	}
+	r.SetIfSupported("apis", apis[:state.MaxAPIKeyAPIs])
+}
+
+// noteUnlimitedKey reports what an API key lacks at a feature level without atSubscriptions.
+func (r *Row) noteUnlimitedKey() {
+	if apis, _ := r.Body["apis"].([]string); len(apis) == 0 {
+		const text = "it also works at the tenant's open APIs, because below feature level 3 a key names 1 to %d APIs, or is for all"
+		r.NoteGap(fmt.Sprintf(text, state.MaxAPIKeyAPIs),
+			"block its application at those, or give its owner keys from 'keyraft api-key create --api NAME'")
+	}
 }
 
 // NewSubscriptionRow returns the row that subscribes an application that has been imported to an API.

@@ -37,7 +37,9 @@ func adviseOnDifference(kind string) string {
 	switch kind {
 	case KindSubscription:
 		return lead + "with 'keyraft subscription' and its commands update, approve, block or unblock"
-	case KindKey, KindAPIKey:
+	case KindAPIKey:
+		return lead + "by revoking it, and adding it again with 'keyraft api-key create --key-sha256 HASH --api NAME'"
+	case KindKey:
 		return lead + "by hand"
 	}
 	return lead + "with 'keyraft " + strings.ReplaceAll(kind, " ", "-") + " update'"
@@ -121,6 +123,9 @@ func (r *Row) listDifferences(existing map[string]any) (differs []difference, er
 	}
 	for _, name := range []string{"owner", "api", "shared_by"} { // a record that somebody else controls is never the same
 		wanted[name] = cmp.Or(wanted[name], any(""))
+	}
+	if existing[atSubscriptions] == true {
+		delete(wanted, "apis")
 	}
 	unseen := []string{
 		"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description",

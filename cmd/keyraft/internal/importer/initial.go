@@ -32,6 +32,10 @@ func (m *Importer) sendCreation(ctx context.Context, r *Row, creation admin.Requ
 		return answer, err
 	}
 
+	if r.Kind == KindAPIKey { // it works as it did at its gateway all the same
+		r.Initial = nil
+		r.noteUnlimitedKey()
+	}
 	for _, member := range r.newer {
 		if value, isSet := r.Initial[member]; isSet {
 			r.NoteGap(fmt.Sprintf("%s %v, which the cluster's feature level cannot store", member, value), "set it once the level has risen")

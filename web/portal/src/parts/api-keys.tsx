@@ -96,7 +96,7 @@ export const APIKeys = ({ id, isSuspended }: { id: string; isSuspended?: boolean
               {
                 head: t('api_keys.apis'),
                 cell: (k) =>
-                  k.apis.length > 0
+                  k.apis.length > 0 || k.at_subscriptions
                     ? [...k.apis, ...(k.successors ?? [])].map((api, i) => (
                         <Fragment key={api}>
                           {i > 0 && ', '}

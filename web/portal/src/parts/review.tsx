@@ -39,14 +39,12 @@ export const useAPIOf = (s: Subscription) =>
   })
 
 /** block blocks a subscriber, and an application even if its developer has withdrawn the subscription meanwhile. */
-export const block = async (s: Subscription) =>
-  (await (s.application
-    ? call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
-    : call('patch', '/admin/v1/subscriptions/{id}', {
-        path: { id: s.id },
-        query: withReceipt,
-        body: { state: 'blocked' },
-      }))) as Schemas['Revocation']
+export const block = async (s: Subscription, isForThisVersion = false) => {
+  const query = isForThisVersion ? { ...withReceipt, this_version: true } : withReceipt
+  return (await (s.application
+    ? call('post', '/admin/v1/subscriptions', { query, body: { api: s.api, application: s.application, state: 'blocked' } })
+    : call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, query, body: { state: 'blocked' } }))) as Schemas['Revocation']
+}
 
 /** Requester shows who is behind a subscription. */
 export const Requester = ({ of: s }: { of: Subscription }) => {

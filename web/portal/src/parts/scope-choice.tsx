@@ -1,4 +1,5 @@
 import { Button, Checkbox, Group, Radio, Stack, Text, type CheckboxGroupProps } from '@mantine/core'
+import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
@@ -6,6 +7,7 @@ import { useAct } from './act'
 import { isSubscribable } from './catalogue'
 import { Dialog } from './dialog'
 import { useEdit } from './form'
+import { OtherVersions } from './other-versions'
 import { Form, Submit } from './submit'
 import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
 
@@ -87,7 +89,9 @@ type Props = { of: Subscription; api: API; title: string; report: (receipt?: Rev
 export const ChooseScopes = ({ of: s, api, title, report, onClose }: Props) => {
   const t = useText()
   const form = useEdit(s, (s) => ({ which: s.all_scopes ? 'all' : 'some', scopes: scopesInTerms(s) }))
-  const request = { path: { id: s.id }, query: { wait: 'gateways' }, body: scopesBody(form.values), seen: form.seen } as const
+  const [isForAll, setForAll] = useState(false)
+  const query = { wait: 'gateways', ...(isForAll && { all_versions: true }) } as const
+  const request = { path: { id: s.id }, query, body: scopesBody(form.values), seen: form.seen } as const
   const save = useAct(
     async () => {
       const receipt = (await call('patch', '/admin/v1/subscriptions/{id}', request)) as Revocation
@@ -101,6 +105,7 @@ export const ChooseScopes = ({ of: s, api, title, report, onClose }: Props) => {
       <Form of={form} act={save}>
         <ScopeFields of={s} api={api} value={form.values} onChange={form.setValues} error={form.errorOf('scopes')} />
         {api.subscription !== 'open' && <Text size="sm">{t('subs.scopes_at_once')}</Text>}
+        <OtherVersions of={s} reach="all_versions" checked={isForAll} onChange={setForAll} />
         <Submit />
       </Form>
     </Dialog>

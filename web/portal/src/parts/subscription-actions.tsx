@@ -10,6 +10,7 @@ import { Danger, Dialog } from './dialog'
 import { Failure } from './failure'
 import { useEdit } from './form'
 import { WriteButton } from './offer'
+import { OtherVersions } from './other-versions'
 import { PlanSelect } from './plans'
 import { ask } from './question'
 import { block, nameOf, useAPIOf, withReceipt, type Report } from './review'
@@ -86,7 +87,10 @@ export const SubscriptionActions = ({ of: s, report }: { of: Subscription; repor
   const hasSandbox = api?.sandbox
   const [choosing, setChoosing] = useState(false)
   const match = `"${s.generation}"` // a decision counts only for the version that the row shows
-  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match })
+  const [isChosen, choose] = useState(false) // the open dialog's other choice of versions
+  const versions = isChosen ? { all_versions: true } : {}
+  const patch = (body: Decision, query?: typeof withReceipt) =>
+    call('patch', '/admin/v1/subscriptions/{id}', { path, query: { ...query, ...versions }, body, match })
   const decide = useAct((act: () => Promise<unknown>) => {
     report() // an earlier receipt may no longer be true
     return act()
@@ -103,23 +107,32 @@ export const SubscriptionActions = ({ of: s, report }: { of: Subscription; repor
   const narrow = async () => report((await patch({ key_type: 'SANDBOX' }, withReceipt)) as components['schemas']['Revocation'])
 
   const [shown, setShown] = useState<'plan' | 'usage'>()
-  const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query, match }))
+  const remove = async (query?: typeof withReceipt) =>
+    report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query: { ...query, ...versions }, match }))
   // `body` is the decision to preview. Without it, that is the deletion.
-  const danger = (label: string, text: string, act: () => Promise<unknown>, body?: Decision) => (
-    <Danger
-      subtle
-      label={label}
-      title={title}
-      act={act}
-      changes={subscriptionLists}
-      text={
-        <>
-          {text}
-          <AccessPreview of={[s.id, body]} ask={() => tryCall(body ? 'patch' : 'delete', '/admin/v1/subscriptions/{id}', { path, body })} />
-        </>
-      }
-    />
-  )
+  const danger = (label: string, text: string, act: () => Promise<unknown>, body?: Decision) => {
+    const reach = body?.state === 'blocked' ? 'this_version' : 'all_versions'
+    const query = isChosen ? { [reach]: true } : {}
+    return (
+      <Danger
+        subtle
+        label={label}
+        title={title}
+        act={act}
+        changes={subscriptionLists}
+        text={
+          <>
+            {text}
+            {s.state === 'active' && <OtherVersions of={s} reach={reach} checked={isChosen} onChange={choose} />}
+            <AccessPreview
+              of={[s.id, body, query]}
+              ask={() => tryCall(body ? 'patch' : 'delete', '/admin/v1/subscriptions/{id}', { path, body, query })}
+            />
+          </>
+        }
+      />
+    )
+  }
   const mayWiden = s.state === 'active' && s.key_type === 'SANDBOX'
   return (
     <>
@@ -147,7 +160,8 @@ export const SubscriptionActions = ({ of: s, report }: { of: Subscription; repor
         {s.state === 'declined' && danger(t('common.delete'), t('subs.delete_declined'), () => remove())}
         {s.state === 'blocked'
           ? button(t('subs.unblock'), unblock)
-          : danger(t('subs.block'), t('subs.block_help'), async () => report(await block(s)), { state: 'blocked' })}
+          : danger(t('subs.block'), t('subs.block_help'), async () => report(await block(s, isChosen)), { state: 'blocked' })}
+        {s.not_blocked_at && button(t('subs.block_everywhere'), async () => report(await block(s)))}
         {s.state === 'blocked' && danger(t('common.delete'), t('subs.delete_blocked'), () => remove())}
         {s.state === 'active' && danger(t('common.delete'), t('subs.delete_help'), () => remove(withReceipt))}
       </div>

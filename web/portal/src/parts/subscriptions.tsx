@@ -86,6 +86,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
               {t('subs.declined_for', { reason: s.reason })}
             </Text>
           )}
+          {s.not_blocked_at && <Small>{t('subs.not_blocked_at', { names: s.not_blocked_at.join(', ') })}</Small>}
           {s.role && <Small>{t('subs.by_role', { role: s.role })}</Small>}
         </>
       ),

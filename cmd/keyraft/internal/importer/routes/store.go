@@ -31,11 +31,9 @@ func (g *Gateway) Migrate(ctx context.Context, m *importer.Migration) error {
 	if err != nil {
 		return err
 	}
-	if err := m.ImportRows(ctx, importer.KindAPIKey, g.listKeys(m, apps)); err != nil {
-		return err
-	}
 
 	var subscriptions []*importer.Row
+	byConsumer := map[*Consumer]map[string]*importer.Row{} // and then by the API's name
 	for _, a := range apis {
 		for _, c := range g.Consumers {
 			if a.admits(c) {
@@ -46,10 +44,17 @@ func (g *Gateway) Migrate(ctx context.Context, m *importer.Migration) error {
 					r.RefuseWithout("API", a.Row)
 				}
 				subscriptions = append(subscriptions, r)
+				if byConsumer[c] == nil {
+					byConsumer[c] = map[string]*importer.Row{}
+				}
+				byConsumer[c][a.Name] = r
 			}
 		}
 	}
-	return m.ImportRows(ctx, importer.KindSubscription, subscriptions)
+	if err := m.ImportRows(ctx, importer.KindSubscription, subscriptions); err != nil {
+		return err
+	}
+	return m.ImportRows(ctx, importer.KindAPIKey, g.listKeys(m, apps, byConsumer)) // a key can name only APIs that admit it
 }
 
 func (g *Gateway) storeAPIs(ctx context.Context, m *importer.Migration, apis []*api) error {
@@ -352,7 +357,9 @@ func isWeak(key string) bool {
 	return len(key) < minLength || len(importer.SortedSet(strings.Split(key, ""))) < minDistinct
 }
 
-func (g *Gateway) listKeys(m *importer.Migration, apps map[*Consumer]*importer.Row) (rows []*importer.Row) {
+func (g *Gateway) listKeys(
+	m *importer.Migration, apps map[*Consumer]*importer.Row, subscriptions map[*Consumer]map[string]*importer.Row,
+) (rows []*importer.Row) {
 	uses := map[string]int{}
 	for _, c := range g.Consumers {
 		for _, key := range c.Keys {
@@ -360,8 +367,15 @@ func (g *Gateway) listKeys(m *importer.Migration, apps map[*Consumer]*importer.R
 		}
 	}
 	for _, c := range g.Consumers {
+		var apis []string
+		for name, r := range subscriptions[c] {
+			if r.Result != importer.ResultRefused {
+				apis = append(apis, name)
+			}
+		}
+
 		for i, key := range c.Keys {
-			r := m.NewAPIKeyRow(apps[c], fmt.Sprintf("%s#%d", c.Name, i+1), key)
+			r := m.NewAPIKeyRow(apps[c], fmt.Sprintf("%s#%d", c.Name, i+1), key, apis)
 			switch {
 			case key == "" || placeholder.MatchString(key):
 				r.Refuse("the file has a placeholder or nothing in place of the key", "fill in the key, and import again")
