@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"crypto/rand"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,7 +76,9 @@ func (s *site) listGrantCalls() (production, sandbox contents) {
 		return proc.Client{ID: key.Field("consumer_key"), Secret: key.Field("consumer_secret")}
 	}
 	clientNamed := func(id string) proc.Client {
-		return proc.Client{ID: id, Secret: s.Await(200, "POST", "/admin/v1/clients/"+id+"/rotate-secret", object{}).Field("client_secret")}
+		secret := rand.Text() + rand.Text()
+		s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"client_secret": secret})
+		return proc.Client{ID: id, Secret: secret}
 	}
 
 	add(&production, call{Caller: "job", Client: clientNamed("job")}, "GET", "POST")
