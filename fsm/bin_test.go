@@ -70,6 +70,29 @@ func TestAPurgedUserLeavesNothingInTheBin(t *testing.T) {
 	}
 }
 
+func TestADeletedAPIWithARouteExpiresOnlyIfTheLeaderFreesIt(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	for _, api := range []*state.API{{Name: "held", Context: "/held"}, {Name: "freed", Context: "/freed"}, {Name: "routeless"}} {
+		api.Tenant, api.EveryKeyManager = "default", true
+		n.must(&command.PutAPI{Api: api})
+		n.must(&command.DeleteAPI{Tenant: "default", Name: api.GetName()})
+	}
+	expireFreeing := func(name string) {
+		n.now += (state.BinRetention + 120) * 1000
+		row := n.binEntry("default", state.BinAPI, name).Row()
+		n.must(&command.Expire{UpTo: n.now, Limit: 100, KeepsRoutes: true, FreedRoutes: [][]byte{row}})
+	}
+
+	expireFreeing("freed")
+	assert.Nil(t, n.binEntry("default", state.BinAPI, "freed"))
+	assert.Nil(t, n.binEntry("default", state.BinAPI, "routeless"))
+	require.NotNil(t, n.binEntry("default", state.BinAPI, "held"))
+
+	expireFreeing("held")
+	assert.Nil(t, n.binEntry("default", state.BinAPI, "held"), "it is due again after a further term")
+}
+
 func TestAnAPIWithThousandsOfSubscribersComesBackFromASnapshot(t *testing.T) {
 	t.Parallel()
 	const subscribers = 3000
