@@ -1,6 +1,7 @@
 package accesschange
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -56,16 +57,23 @@ func isLifted(old, next *state.Subscription) bool {
 	return old.IsBlock() && old.GetGranted() == nil && next == nil
 }
 
-// noteGrantee remembers the holder of a written client, application or subscription.
+// noteGrantee remembers the holder of a written client, application or subscription. A client that loses its last scope gets all those
+// of its subscriptions, which the write does not say, so its holder does not count.
 func (x *comparison) noteGrantee(s subject) error {
+	note := func(holder string, isGranted bool) {
+		wasGranted, isKnown := x.grantees[holder]
+		x.grantees[holder] = isGranted && (wasGranted || !isKnown)
+	}
+
 	switch {
 	case s.client != "":
 		ref := state.ClientRef{Tenant: x.tenant, ID: s.client}
 		row, err := x.after.v.Subscriber(ref)
-		x.grantees[ref.Holder()], x.grantees[row.GetHolder()] = true, true
+		old, next := x.before.v.Client(x.tenant, s.client), x.after.v.Client(x.tenant, s.client)
+		note(cmp.Or(row.GetHolder(), ref.Holder()), len(next.GetScopes()) > 0 || len(old.GetScopes()) == 0)
 		return err
 	case s.holder != "" && (s.api == "" || x.after.v.SubscriptionRule(x.tenant, s.api, s.holder).IsActive()):
-		x.grantees[s.holder] = true
+		note(s.holder, true)
 	}
 	return nil
 }

@@ -80,6 +80,17 @@ func TestALossOrAnOpeningNeedsAYes(t *testing.T) {
 	})
 }
 
+func TestRemovingAClientsLastScopeNeedsAYesIfThatGivesItMore(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.line(0, "api create orders --create-missing --operation GET|/*=read --operation POST|/*=write")
+	e.line(0, "client create --id job --scope read")
+	e.line(0, "subscription create orders --client-id job")
+
+	e.line(1, "client update job --remove-scope read").says("it can now call POST /*", "add --yes").wroteNothing()
+	e.line(0, "client update job --scope write")
+}
+
 func inDays(n int) string { return time.Now().AddDate(0, 0, n).Format(time.DateOnly) }
 
 func TestWhatOpensInADisabledAPINeedsAYesWhenItIsWritten(t *testing.T) {

@@ -101,7 +101,7 @@ export const AccessChanges = ({ of }: { of: Changes }) => {
   )
 }
 
-// The button says what happens, if the list has only one reason.
+// The button says what happens, if the list has only one reason beside the end of tokens, which comes with many a loss.
 const labels = {
   callers_lose: 'changes.lock_out',
   callers_gain: 'changes.save_and_admit',
@@ -112,7 +112,7 @@ const labels = {
 /** askToConfirm asks if the server has listed something that needs a yes. */
 export const askToConfirm = async (t: Texts, changes?: Changes) => {
   if (!changes?.needs_confirmation) return
-  const reasons = [...new Set(changes.confirmations?.map((c) => c.reason))].join()
+  const reasons = [...new Set(changes.confirmations?.map((c) => c.reason))].filter((reason) => reason !== 'tokens_end').join()
   const label = t(Object.hasOwn(labels, reasons) ? labels[reasons as keyof typeof labels] : 'changes.save_anyway')
   await ask({ title: t('confirm.title'), body: <AccessChanges of={changes} />, label })
 }
