@@ -114,7 +114,8 @@ export const forms = {
   'pages/service-provider EditService': (n) => ({
     page: '/identity-providers/new-application', creates: '/service-providers', types: { 'SAML metadata': metadata(`https://${n}.example`), 'Entity ID': `https://${n}.example` },
   }),
-  'pages/issuers Edit': (n) => settings('/trusted-issuers', '/issuers', { name: n, issuer: `https://${n}.example`, pem }, { one_time: true },
+  // It is disabled, or another subject claim would end its tokens, and need a yes.
+  'pages/issuers Edit': (n) => settings('/trusted-issuers', '/issuers', { name: n, issuer: `https://${n}.example`, pem, enabled: false }, { one_time: true },
     { types: { 'Subject claim': 'email' }, stores: { subject_claim: 'email' }, clash: { subject_claim: 'name' } }),
   'pages/kerberos Edit': (n) => ({ page: '/kerberos/new', creates: '/kerberos-realms', types: { Realm: `${n.toUpperCase()}.EXAMPLE` } }),
   'pages/key-manager-form ManagerForm': (n) => settings('/key-managers', '/key-managers', manager(n), { display_name: 'theirs' }),
