@@ -125,7 +125,7 @@ func Find(ctx context.Context, before, after *state.View, writes *Writes, reader
 
 	for _, tenant := range slices.Sorted(maps.Keys(written)) {
 		x := &comparison{
-			ctx: ctx, tenant: tenant, reader: reader, report: report, budget: &budget,
+			ctx: ctx, tenant: tenant, reader: reader, report: report, budget: &budget, writes: writes,
 			before: newSide(before, tenant, now.Unix()), after: newSide(after, tenant, now.Unix()),
 			questions: map[string]*question{}, callers: map[string][]caller{}, lostReaches: map[state.ClientRef]lostReach{},
 			grantees: map[string]bool{}, tokenHolders: map[string]bool{},
@@ -156,6 +156,7 @@ type comparison struct {
 	tenant        string
 	reader        Reader
 	report        *Report
+	writes        *Writes
 	budget        *int
 	before, after *side
 	managerRisks  map[uint64]*change
@@ -283,8 +284,12 @@ func (x *comparison) compareHolder(pair *apiPair, holder string) error {
 		return err
 	}
 
+	isGranted, err := x.isGranted(pair, holder)
+	if err != nil {
+		return err
+	}
+
 	var lost, gained, opened *change
-	isGranted := x.isGranted(pair.name, holder)
 	had, loses := map[string]bool{}, map[string]bool{} // by key type
 	for _, c := range callers {
 		result, err := pair.compare(c)

@@ -79,10 +79,18 @@ func (x *comparison) noteGrantee(s subject) error {
 }
 
 // isGranted reports whether the writes have themselves given the holder the rights that it now has at an API.
-func (x *comparison) isGranted(api, holder string) bool {
-	old, next := x.before.v.SubscriptionRule(x.tenant, api, holder), x.after.v.SubscriptionRule(x.tenant, api, holder)
-	isNew := next.IsActive() && (!old.IsActive() || !proto.Equal(old.GetGranted(), next.GetGranted()))
-	return x.grantees[holder] || isNew || isLifted(old, next)
+func (x *comparison) isGranted(pair *apiPair, holder string) (bool, error) {
+	old, next := x.before.v.SubscriptionRule(x.tenant, pair.name, holder), x.after.v.SubscriptionRule(x.tenant, pair.name, holder)
+	if !old.IsActive() || !next.IsActive() || proto.Equal(old.GetGranted(), next.GetGranted()) {
+		return x.grantees[holder] || next.IsActive() && !old.IsActive() || isLifted(old, next), nil
+	}
+
+	// A file grants a subscription without a list all scopes anew, and so names none that the API gets in the same run.
+	if keepsAll(pair.after.scopes, pair.before.scopes) || x.writes.grantsNewScopes(x.tenant, pair.name) {
+		return true, nil
+	}
+	stored, err := x.after.v.Subscription(x.tenant, pair.name, holder)
+	return len(stored.GetGranted().GetScopes()) > 0 && !stored.GetGranted().GetUnnamed(), err
 }
 
 // isSwitchedOn reports whether a caller's refusal can only end by a write that says so, or that creates the API or the caller.

@@ -20,6 +20,7 @@ type Writes struct {
 	subjects []subject
 	isNoted  map[subject]bool
 	told     []Confirmation
+	granting map[subject]bool // the APIs whose write says that their subscribers get its new scopes
 }
 
 // Confirm adds something that needs a yes, and that the states before and after the writes do not show.
@@ -45,6 +46,7 @@ func (w *Writes) Note(c command.Command) {
 		}
 	case *command.PutAPI:
 		w.add(subject{tenant: c.GetApi().GetTenant(), api: c.GetApi().GetName()})
+		w.noteGranting(c)
 		for _, scope := range c.GetNewScopes() {
 			w.add(subject{tenant: c.GetApi().GetTenant(), scope: scope.GetName()})
 		}
@@ -84,6 +86,23 @@ func (w *Writes) Note(c command.Command) {
 	default:
 		w.noteCallers(c)
 	}
+}
+
+func (w *Writes) noteGranting(c *command.PutAPI) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.granting == nil {
+		w.granting = map[subject]bool{}
+	}
+	if len(c.GetGrantedScopes()) > 0 || c.GetConfirm() { // a confirmation carries out the answer of its draft
+		w.granting[subject{tenant: c.GetApi().GetTenant(), api: c.GetApi().GetName()}] = true
+	}
+}
+
+func (w *Writes) grantsNewScopes(tenant, api string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.granting[subject{tenant: tenant, api: api}]
 }
 
 // notePurge is Note for the commands that erase a record which the bin would keep, or has kept.

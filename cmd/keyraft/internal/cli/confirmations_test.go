@@ -91,6 +91,22 @@ func TestRemovingAClientsLastScopeNeedsAYesIfThatGivesItMore(t *testing.T) {
 	e.line(0, "client update job --scope write")
 }
 
+func TestANewScopeNeedsAYesOnlyIfNobodyHasGrantedIt(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	files := func(operations string) string {
+		return joinDocuments("{kind: Scope, name: read}", "{kind: Scope, name: admin}", "{kind: Scope, name: write}", "{kind: Client, name: job}",
+			"{kind: API, name: orders, spec: {operations: [{method: GET, path: /*, scopes: [read]}"+operations+"]}}",
+			"{kind: Subscription, spec: {api: orders, client_id: job}}")
+	}
+	e.apply(0, files(""))
+
+	deletes := files(", {method: DELETE, path: /*, scopes: [admin]}")
+	e.apply(1, deletes).says("it can now call DELETE /*", "add --yes").wroteNothing()
+	e.apply(0, deletes, "--grant-new-scopes")
+	e.line(0, "api update orders --operation POST|/*=write --grant-new-scopes").says("it can now call POST /*")
+}
+
 func inDays(n int) string { return time.Now().AddDate(0, 0, n).Format(time.DateOnly) }
 
 func TestWhatOpensInADisabledAPINeedsAYesWhenItIsWritten(t *testing.T) {

@@ -41,14 +41,32 @@ func (w *changingTenant) pickWrite() randomWrite {
 	case 4:
 		return w.pickScopeChange()
 	case 5:
-		return w.pickFile(api)
+		return w.pickAnswer(api, w.pickFile(api))
 	case 6:
-		return w.pickImport(api)
+		return w.pickAnswer(api, w.pickImport(api))
 	case 7, 8:
 		return w.pickSetting(api)
 	default:
-		return w.pickOperation(api)
+		return w.pickAnswer(api, w.pickOperation(api))
 	}
+}
+
+// pickAnswer lets some writes of an API say whether its subscribers get the scopes that it has not had.
+func (w *changingTenant) pickAnswer(api string, write randomWrite) randomWrite {
+	switch w.random.IntN(4) {
+	case 0:
+		write.args = append(write.args, "--withhold-new-scopes")
+	case 1:
+		stored := w.Expect(200, "GET", "/admin/v1/apis/"+api, nil).Body
+		isNew := func(scope string) bool {
+			return !strings.Contains(stored, `"`+scope+`"`) && strings.Contains(write.file+strings.Join(write.args, " "), scope)
+		}
+		if slices.ContainsFunc(randomScopes, isNew) {
+			write.args = append(write.args, "--grant-new-scopes")
+			write.grants = func(c probedCall) bool { return c.caller != anybody }
+		}
+	}
+	return write
 }
 
 func (w *changingTenant) pickNewAPI(name string, existing []string) randomWrite {
