@@ -3,8 +3,10 @@ package accesschange
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -22,6 +24,8 @@ type side struct {
 	tenant   *state.Tenant // nil if it does not exist
 	managers map[uint64]managerState
 	served   []*state.API // see listServed
+
+	listReviewedTenants func() ([]string, error) // whose API keys are being brought up to date
 }
 
 type managerState uint8
@@ -35,6 +39,7 @@ const (
 func newSide(v *state.View, tenant string, now int64) *side {
 	s := &side{v: v, id: tenant, now: now, managers: map[uint64]managerState{0: accepted}}
 	s.tenant = v.Tenant(tenant)
+	s.listReviewedTenants = sync.OnceValues(func() ([]string, error) { return v.APIKeyReviews(math.MaxInt32) })
 	for _, m := range v.KeyManagers(tenant) {
 		switch {
 		case m.GetDisabled():
@@ -234,7 +239,23 @@ func (s *version) listScopesOfKey(c caller) ([]string, error) {
 	key.IsApproved = key.Application.GetOwner() == "" && (c.apiKey == nil || c.apiKey.GetApproved())
 	holder := policy.ForKey(s.v, s.tenant, key)
 	scopes, err := holder.ListScopesAt(s.api.GetName())
-	return slices.DeleteFunc(scopes, func(name string) bool { return !keyNames(c.apiKey, name) }), err
+	scopes = slices.DeleteFunc(scopes, func(name string) bool { return !keyNames(c.apiKey, name) })
+	if c.apiKey == nil || err != nil {
+		return scopes, err
+	}
+	return s.keepStoredScopes(c.apiKey.GetId(), scopes)
+}
+
+// keepStoredScopes returns those of the scopes that an API key's record has. It could be given more, as at an open API, but gateways
+// know only these. While the keys are being reviewed, the record may lag behind, and all count.
+func (s *side) keepStoredScopes(id string, scopes []string) ([]string, error) {
+	stored, errKey := s.v.APIKey(s.id, id)
+	reviewed, errReview := s.listReviewedTenants()
+	if stored != nil && !slices.Contains(reviewed, s.id) {
+		granted := stored.GrantedScopes()
+		scopes = slices.DeleteFunc(scopes, func(name string) bool { return !slices.Contains(granted, name) })
+	}
+	return scopes, errors.Join(errKey, errReview)
 }
 
 func (s *version) listForeignScopes(ref state.ClientRef, known []string) (own, user []string, err error) {

@@ -13,7 +13,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/apis/accesschange"
-	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -336,26 +335,16 @@ func (d *DryRuns) serve(c *fasthttp.RequestCtx, route *httpapi.Route) error {
 		return errNoDryRun
 	}
 	c.QueryArgs().Del(dryRunParam)
-	isPruning := route.Method == "DELETE" && !strings.HasPrefix(route.Path, "/admin/v1/ownerships") && !run.deletesOwnCopy(c, route)
 	if err := run.serve(c, route); err != nil {
 		return err
 	}
-	if isPruning { // files name no deletion
+	if route.Method == "DELETE" && !strings.HasPrefix(route.Path, "/admin/v1/ownerships") { // files name no deletion
 		run.Writes.Confirm(accesschange.Confirmation{Reason: accesschange.Pruned, Count: 1})
 	}
 	if caller.IsReader() && route.Method != "GET" {
 		return access.HideGeneratedSecrets(c)
 	}
 	return nil
-}
-
-// deletesOwnCopy reports whether a deletion is that of a subscription which the dry run has only just copied to a new version.
-func (run *dryRun) deletesOwnCopy(c *fasthttp.RequestCtx, route *httpapi.Route) bool {
-	if route.Path != subscriptionsPath+"/{id}" {
-		return false
-	}
-	_, err := applications.FindSubscription(run.Original, httpapi.TenantID(c), httpapi.PathParam(c, "id"))
-	return errors.Is(err, command.NotFound)
 }
 
 // serve passes a request to the fork's handler for the route.

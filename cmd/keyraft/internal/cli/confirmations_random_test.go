@@ -67,12 +67,14 @@ type changingTenant struct {
 	ids     map[string]string // of the callers' clients
 	apiKey  string            // of Shop
 	passing []heldCall
+	blocked map[string]bool // see randomWrite.blocks
 	history []string
 }
 
 func newChangingTenant(t *testing.T, seed uint64) *changingTenant {
 	w := &changingTenant{
 		random: rand.New(rand.NewPCG(seed, 0)), ahead: new(atomic.Int64), clients: map[string]*apitest.Client{}, ids: map[string]string{},
+		blocked: map[string]bool{},
 	}
 	flags := map[string]string{"dev": "true", "open-feature-level": fmt.Sprint(seed%3 != 2)}
 	w.applyEnv = watchNode(t, apitest.StartWith(t, flags, func(cfg *server.Config) { cfg.Now = w.now })).newEnv(t)
@@ -241,10 +243,21 @@ func (w *changingTenant) check(write randomWrite) {
 			w.fail("%v has opened unasked:\n%s", c.probedCall, said)
 		}
 	}
+	w.checkBlocks(write)
 	for _, c := range before {
 		hasEnded := hasAsked && strings.Contains(said, fmt.Sprintf("the access tokens of the client %q end", w.ids[c.caller]))
 		if !w.passes(c) && !write.takes(c.probedCall) && !isListed(c, "loses|may lose") && !hasEnded {
 			w.fail("%v has ended unasked:\n%s", c.probedCall, said)
+		}
+	}
+}
+
+// checkBlocks fails if any version admits a caller who is blocked at one of them.
+func (w *changingTenant) checkBlocks(write randomWrite) {
+	w.blocked[write.blocks], w.blocked[write.lifts] = true, false
+	for _, c := range w.passing {
+		if w.blocked[c.caller+" "+c.api[:3]] {
+			w.fail("%v passes in spite of a block", c.probedCall)
 		}
 	}
 }

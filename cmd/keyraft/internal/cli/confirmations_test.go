@@ -82,7 +82,7 @@ func TestALossOrAnOpeningNeedsAYes(t *testing.T) {
 
 func TestRemovingAClientsLastScopeNeedsAYesIfThatGivesItMore(t *testing.T) {
 	t.Parallel()
-	e := startWatchedNode(t).newEnv(t)
+	e := watchNode(t, apitest.Start(t, map[string]string{"dev": "true", "open-feature-level": "false"})).newEnv(t) // at level 3 it gets none
 	e.line(0, "api create orders --create-missing --operation GET|/*=read --operation POST|/*=write")
 	e.line(0, "client create --id job --scope read")
 	e.line(0, "subscription create orders --client-id job")

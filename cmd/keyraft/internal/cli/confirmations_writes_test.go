@@ -14,6 +14,7 @@ type randomWrite struct {
 	file          string // the text of the file that it reads
 	grants, takes func(probedCall) bool
 	neverAsks     bool
+	blocks, lifts string // a caller and the first letters of a line of versions
 }
 
 func newRandomWrite(format string, values ...any) randomWrite {
@@ -73,7 +74,7 @@ func (w *changingTenant) pickNewAPI(name string, existing []string) randomWrite 
 	write := newRandomWrite("api undelete %s", name)
 	if earlier := slices.DeleteFunc(existing, func(api string) bool { return api >= name }); name != "wiki" && len(earlier) > 0 {
 		write = newRandomWrite("api new-version %s %s --context /%[2]s", earlier[len(earlier)-1], name)
-	} else if w.random.IntN(2) == 0 {
+	} else if name == "wiki" && w.random.IntN(2) == 0 {
 		write = newRandomWrite("api create %s --context /%[1]s --operation GET|/*=%s", name, w.pick(randomScopes...))
 	}
 	write.grants = func(c probedCall) bool { return c.api == name }
@@ -89,11 +90,14 @@ func (w *changingTenant) pickSubscriptionChange(api string) randomWrite {
 	isHers := func(c probedCall) bool { return c.caller == caller }
 	switch verb {
 	case "block":
-		write.takes, write.neverAsks = isHers, true
+		write.takes, write.neverAsks, write.blocks = isHers, true, caller+" "+api[:3]
 	case "delete":
 		write.grants = func(c probedCall) bool { return isHers(c) && isVersionOf(c.api, api) } // it lifts a block
 	default:
 		write.grants = isHers
+	}
+	if verb == "unblock" || verb == "delete" {
+		write.lifts = caller + " " + api[:3]
 	}
 	return write
 }
@@ -187,6 +191,9 @@ func (w *changingTenant) pickFile(api string) randomWrite {
 
 	const document = "{kind: API, name: %s, spec: {context: /%[1]s, %s operations: [%s]}}"
 	more := w.pick("", "subscription: open,", "audience: 'urn:pay',")
+	if earlier := w.Expect(200, "GET", "/admin/v1/apis/"+api, nil).Field("succeeds"); earlier != "" {
+		more += " succeeds: " + earlier + ","
+	}
 	return w.withFile("apply -f %s", fmt.Sprintf(document, api, more, strings.Join(operations, ", ")), api, requests)
 }
 
