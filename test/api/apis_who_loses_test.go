@@ -228,7 +228,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
 		}, {
 			"openapi": object{"text": tasksDocument}, "title": "Books", "pass_preflights": true, "pass_identity": true,
-			"open_to": nil, "any_audience": true, "encoded_slashes": true,
+			"open_to": nil, "any_audience": true, "encoded_slashes": true, "left_out": nil,
 			"public_docs": together{"visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true},
 		}},
 		other: []object{{
