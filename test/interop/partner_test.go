@@ -13,3 +13,10 @@ func TestPartnerStory(t *testing.T) {
 	requireNodeModules(t, "browser")
 	runNode(t, "browser", append(startWithMail(t), "KEYRAFT_BIN="+testsuite.Keyraft(t)), "partner.mjs")
 }
+
+func TestPortalGivesOnlyChosenScopes(t *testing.T) {
+	testsuite.Join(t, "story")
+	requirePrograms(t, "node", chromium())
+	requireNodeModules(t, "browser")
+	runNode(t, "browser", start(t).env(), "scopes.mjs")
+}

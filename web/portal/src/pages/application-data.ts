@@ -42,7 +42,8 @@ export const useApplication = (id: string) =>
   useQuery({ queryKey: ['applications', id], queryFn: ({ signal }) => readApplication(id, signal) })
 
 export type ApplicationKey = NonNullable<ReturnType<typeof useKeys>['data']>[number]
-export type Made = ApplicationKey & { consumer_secret?: string }
+/** Made is a key with its new secret. openScopes are those of the open API that it is for: a token has them only on request. */
+export type Made = ApplicationKey & { consumer_secret?: string; openScopes?: string[] }
 
 export type KeyPath = { id: string; key: string }
 export const keepsSecrets = (m?: Manager) => Boolean(m?.abilities.includes('secrets'))

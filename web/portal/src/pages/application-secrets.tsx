@@ -40,7 +40,9 @@ export const Secret = ({ made, managers, onClose }: { made: Made; managers?: Man
   const manager = managers?.find((m) => m.name === made.key_manager)
   const next = useGatewayStep()
   const secret = made.consumer_secret ?? ''
-  const request = firstRequest(t, useServer(manager), forExamples(made, manager), secret)
+  const client = forExamples(made, manager)
+  const asking = client.isPlain && !made.scopes.length && made.openScopes?.length ? { isPlain: false, scopes: made.openScopes } : {}
+  const request = firstRequest(t, useServer(manager), { ...client, ...asking }, secret)
   return (
     <Once
       title={t('apps.consumer_secret')}

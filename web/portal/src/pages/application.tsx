@@ -7,7 +7,7 @@ import { useAct } from '../parts/act'
 import { APIKeys, NewAPIKey, useAPIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
 import { ApplicationUsage } from '../parts/calls'
-import { keyPage, useEntry } from '../parts/catalogue'
+import { keyPage, openScopesOf, useEntry } from '../parts/catalogue'
 import { Danger } from '../parts/dialog'
 import { useOwnServer } from '../parts/examples'
 import { Failure } from '../parts/failure'
@@ -97,7 +97,12 @@ const Ours = ({ a }: { a: Application }) => {
   const wantsAPIKey = api.data?.api_keys_only || asked.has('api-key')
   const hasAPIKeys = Boolean(useAPIKeys(id).data?.length)
   useOwnServer() // the dialog with the secret needs it at once
-  const making = useWork(keyWork(id), async (k: KeyBody, tell: (made: Made) => void) => tell(await register(id, k)), lists)
+  const openScopes = api.data ? openScopesOf(api.data) : []
+  const making = useWork(
+    keyWork(id),
+    async (k: KeyBody, tell: (made: Made) => void) => tell({ ...(await register(id, k)), openScopes }),
+    lists,
+  )
   const keys = useKeys(id)
   const stateOf = useKeyStates(id)
   const managers = useManagers(id)

@@ -4,7 +4,7 @@ import { useRef, type ReactNode } from 'react'
 import { useLocation } from 'wouter'
 import { call, collect } from '../api/client'
 import { useAct } from '../parts/act'
-import { adoptAudience, isSubscribable, keyPage, type Entry, type EntryPage } from '../parts/catalogue'
+import { adoptAudience, isSubscribable, keyPage, openScopesOf, type Entry, type EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
@@ -128,7 +128,7 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
       // If the usual key is refused, the full form says why, and offers the other choices.
       const key = !v.custom && !v.application && (await createUsualKey(id, api, type).catch(() => undefined))
       if (!key) return keyPage(id, api.name, type)
-      leaveResult(queries, keyWork(id), key)
+      leaveResult(queries, keyWork(id), { ...key, openScopes: openScopesOf(api) })
       return pageOf(id)
     },
     subscriptionLists,
