@@ -52,7 +52,7 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 		if slices.ContainsFunc(from.Links[:i], isSame) {
 			continue
 		}
-		credential, err := a.Federation.ConvertLink(r.view, r.tenant, key, link)
+		credential, err := a.Federation.ConvertLink(r.view, r.tenant, key, in.Email, link)
 		if err != nil {
 			return nil, err
 		}

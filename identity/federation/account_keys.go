@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 )
 
@@ -108,31 +107,6 @@ func (l *Broker) preferPermanentID(v *state.View, a *ExternalLogin) error {
 	}
 	return err
 }
-
-// FindWaiting returns the account that logins at p have created under one of these names, if it waits for the login that moves it to
-// p's present subject claim. Until then nothing tells its new key, so another account for that person would split her. p may be nil.
-func (l *Broker) FindWaiting(v *state.View, p *state.IdentityProvider, names ...string) (*state.User, error) {
-	for _, name := range names {
-		key, err := identity.FoldName(p.GetName() + "/" + name)
-		if p == nil || name == "" || err != nil {
-			continue
-		}
-		user, err := v.UserByName(p.GetTenant(), key)
-		if err != nil {
-			return nil, err
-		}
-
-		isItsClaim := func(claim string) bool { return user.GetStore() == idUnder(p, claim) }
-		if v.IsStranded(user) && slices.ContainsFunc(append([]string{"sub", "oid"}, permanentAttributes...), isItsClaim) {
-			return user, nil
-		}
-	}
-	return nil, nil
-}
-
-// WaitingAdvice says what to do about a result of FindWaiting.
-const WaitingAdvice = "has not signed in since the provider's subject_claim changed, and may be the same person; " +
-	"wait for her login, or give it her new subject with keyraft user link"
 
 // followKey moves the account that a login's person has under a former key to her present one, unless that has an account already.
 // It returns a view that shows the move, or ErrUnknown if her account may not move.

@@ -112,11 +112,18 @@ func (l *Broker) nowSeconds(v *state.View) int64 { return max(l.cfg.Now().Unix()
 // OfferedProviders returns the identity providers to show on a client's login page. client is "" for
 // Keyraft's own pages.
 func (l *Broker) OfferedProviders(v *state.View, tenant, client string) []*state.IdentityProvider {
-	return slices.DeleteFunc(v.IdentityProviders(tenant), func(p *state.IdentityProvider) bool { return !isOffered(p, client) })
+	return slices.DeleteFunc(v.IdentityProviders(tenant), func(p *state.IdentityProvider) bool { return !isOffered(v, p, client) })
 }
 
-func isOffered(p *state.IdentityProvider, client string) bool {
-	return !p.GetDisabled() && p.Serves(client)
+// isOffered reports whether a login page has p's button. Keyraft's own pages have it if one of p's clients sends its users there,
+// since a device's client is known only after the login.
+func isOffered(v *state.View, p *state.IdentityProvider, client string) bool {
+	usesOwnPages := func(id string) bool {
+		grants := v.Client(p.GetTenant(), id).GetGrantTypes()
+		return id == oauth.PortalClient ||
+			slices.Contains(grants, string(oauth.GrantDeviceCode)) || slices.Contains(grants, string(oauth.GrantCIBA))
+	}
+	return !p.GetDisabled() && (p.Serves(client) || client == "" && slices.ContainsFunc(p.GetClients(), usesOwnPages))
 }
 
 // Redirect describes how to send a browser to a provider or SAML application.
@@ -166,7 +173,7 @@ const loginStateLabel = "login at a provider"
 // offered or is unavailable.
 func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider, flow string, opts LoginOptions) (*Redirect, error) {
 	p := v.IdentityProvider(tenant, provider)
-	if p == nil || !isOffered(p, opts.Client) {
+	if p == nil || !isOffered(v, p, opts.Client) {
 		return nil, oauth.InvalidRequest.With("this provider is not available for this login; choose another way to sign in").ShownAs("refusal.provider_not_offered")
 	}
 	k := &loginState{

@@ -16,7 +16,7 @@ type ImportedLink struct {
 
 // ConvertLink returns the credential for identity.Factors.ImportUser, or a *validation.FieldError. It refuses an account that
 // belongs to a user whose name differs from key, the normalized name of the imported user.
-func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLink) (*state.Credential, error) {
+func (l *Broker) ConvertLink(v *state.View, tenant, key, email string, link ImportedLink) (*state.Credential, error) {
 	const field = "imported.links"
 	p := v.IdentityProvider(tenant, link.Provider)
 	if p == nil || link.Subject == "" || len(link.Subject) > maxSubject {
@@ -32,11 +32,11 @@ func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLin
 			other.GetUsername())
 	}
 
-	waiting, err := l.FindWaiting(v, p, key)
+	waiting, err := l.FindWaiting(v, p, key, email)
 	if err != nil {
 		return nil, err
 	}
-	if waiting != nil {
+	if waiting != nil && waiting.GetKey() != key {
 		return nil, validation.Errorf(field, "the account %s %s", waiting.GetUsername(), WaitingAdvice)
 	}
 	return newLink(p, link.Subject, state.LinkHistory{ByAdministrator: true, ImportedRoles: link.Roles})

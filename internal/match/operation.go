@@ -310,6 +310,7 @@ type caller struct {
 	anonymous bool   // there is no token
 	preflight bool   // a browser asks whether it may send a request
 	webSocket bool   // the request is a handshake
+	anyCase   bool   // a path that no operation has as it is written counts as the one in another case
 
 	reached *[]*Operation // if set, the caller may use every operation, and this collects them
 }
@@ -584,6 +585,9 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 // route if it differs from that of the closest one, so a refusal by either counts.
 func (t *routes) checkMethod(s search, path string) (needs []string, v Verdict) {
 	r := t.top.find(s, path)
+	if r == nil && s.who.anyCase {
+		r = t.folded.find(s, foldCase(path))
+	}
 	if r == nil {
 		return nil, UnknownOperation
 	}

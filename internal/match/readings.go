@@ -58,6 +58,7 @@ var slashRewrites = append([]func(string) string{decodeSlashes, decodeValues}, c
 
 // refusesDecoded reports whether a path leads to an operation that the caller may not use, once its slashes are decoded.
 func (t *routes) refusesDecoded(who caller, r Request, raw string) bool {
+	who.anyCase = true
 	return slices.ContainsFunc(listReadingsBy(slashRewrites, raw), func(path string) bool {
 		_, v := t.checkPath(who, r, path)
 		return v != Allowed && v != UnknownOperation

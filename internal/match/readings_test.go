@@ -284,6 +284,7 @@ func TestABackendThatSplitsFirstTakesEncodedSlashes(t *testing.T) {
 		"/repositories/a%0Ab/tags":        {ambiguous, ambiguous},
 		"/repos/app%2Fsecrets":            {ambiguous, ambiguous},
 		"/repos/app%252fsecrets":          {ambiguous, ambiguous},
+		"/repos/app%2FSecrets":            {ambiguous, ambiguous},
 		"/repos/app%2Fsettings":           {ambiguous, ambiguous},
 		"/repos/app%2Fissues":             {match.Allowed, match.Allowed},
 		"/repos/team%2Fapp":               {ambiguous, match.Allowed},

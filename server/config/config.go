@@ -53,7 +53,7 @@ type Config struct {
 	GatewayGossipAddr      string `key:"gateway_gossip_addr" help:"Listen address (TCP and UDP) for gossip with gateways, which is encrypted with its own key. The default is a free port on the host of gossip_addr. Set a fixed gossip port for gateways if a firewall separates them from the nodes."`
 	GatewayGossipAdvertise string `key:"gateway_gossip_advertise_addr" help:"host:port at which gateways reach gateway_gossip_addr. The default is the value of gateway_gossip_addr. Port 0 stands for the port that the process listens on."`
 
-	AdminTokenFile string `key:"admin_token_file" help:"File with the cluster's first admin token. If the file does not exist, the node generates an admin token and writes it there (mode 0600). Without admin_token_file, the first node prints the admin token once."`
+	AdminTokenFile string `key:"admin_token_file" help:"File with the cluster's first admin token. If the file does not exist, the node generates an admin token and writes it there (mode 0600). Without admin_token_file, the first node shows the admin token once on a terminal, or else writes it to admin.token in its data folder."`
 
 	LogFormat string `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
 	LogLevel  string `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages. A change in the configuration file needs no restart."`

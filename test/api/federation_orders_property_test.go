@@ -28,7 +28,9 @@ type onePerson struct {
 var keysOfOnePerson = map[string]string{"sub": "k1", "oid": "k2"}
 
 func (o *onePerson) claims(groups ...string) object {
-	return object{"sub": "k1", "oid": "k2", "preferred_username": "erin", "groups": groups}
+	return object{
+		"sub": "k1", "oid": "k2", "preferred_username": "erin", "email": "e@corp.example", "email_verified": true, "groups": groups,
+	}
 }
 
 // reach notes the account that a step has led to, which must be the only one that she has.
@@ -57,13 +59,11 @@ func (o *onePerson) provision() {
 }
 
 func (o *onePerson) importUser() {
-	name := "imported"
-	if o.mustMove {
-		name = "erin"
-	}
-	created := o.Send("POST", "/admin/v1/users", object{"username": name, "roles": []string{"approver"}, "imported": object{
-		"links": []object{{"provider": "corp", "subject": keysOfOnePerson[o.claim], "roles": []string{"approver"}}},
-	}})
+	created := o.Send("POST", "/admin/v1/users", object{
+		"username": "imported", "email": "E@corp.example", "roles": []string{"approver"}, "imported": object{
+			"links": []object{{"provider": "corp", "subject": keysOfOnePerson[o.claim], "roles": []string{"approver"}}},
+		},
+	})
 	if created.Status != 400 || o.account == "" {
 		require.Equal(o.t, 201, created.Status, created.Body)
 		o.reach(created.Field("id"))

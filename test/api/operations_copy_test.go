@@ -27,17 +27,23 @@ func TestACopyIsSilentUntilItIsResumed(t *testing.T) {
 	crm := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { deliveries.Add(1) }))
 	t.Cleanup(crm.Close)
 	corp := testpeer.NewProvider(t)
-	var backup string
+	var backup, bob string
 	t.Run("the original", func(t *testing.T) {
 		admin := adminOf(t, apitest.Start(t, flags))
 		admin.Expect(201, "POST", hooksPath, object{"name": "crm", "url": crm.URL, "events": []string{"*"}})
 		admin.Expect(201, "POST", "/admin/v1/identity-providers", object{
 			"name": "corp", "issuer": corp.URL, "client_id": "keyraft", "signals": streamBy("poll"),
 		})
+		bob = admin.Expect(201, "POST", "/admin/v1/users", object{
+			"username": "bob", "imported": object{"links": []object{{"provider": "corp", "subject": "bob"}}},
+		}).Field("id")
 		testwait.Until(t, "the original polls", func() bool { return corp.State().Polls > 0 })
 		backup = admin.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	})
 	polls, delivered := corp.State().Polls, deliveries.Load()
+
+	leaving := (&signalFixture{corp: corp}).event("k1", accountDisabled, nil)
+	corp.Change(func(s *testpeer.ProviderState) { s.Queue["leaving"] = leaving })
 
 	restore := func(query string) *Client {
 		c := adminOf(t, apitest.Start(t, flags))
@@ -56,6 +62,9 @@ func TestACopyIsSilentUntilItIsResumed(t *testing.T) {
 
 	rehearsal.Expect(200, "POST", "/admin/v1/cluster/resume", nil)
 	testwait.Until(t, "it acts", func() bool { return corp.State().Polls > polls && deliveries.Load() > delivered })
+	testwait.Until(t, "the event that has waited takes effect", func() bool {
+		return rehearsal.Await(200, "GET", "/admin/v1/users/"+bob, nil).JSON["enabled"] == false
+	})
 	for _, c := range []*Client{rehearsal, restore("&replace=true")} {
 		assert.NotContains(t, c.Await(200, "GET", "/admin/v1/cluster/status", nil).Body, "keyraft operator resume")
 	}

@@ -100,6 +100,10 @@ func TestAdminAllowHoldsBehindAPrivateProxyThatIsNotTrusted(t *testing.T) {
 			assert.Equal(t, status, admin.Send("GET", "/admin/v1/clients", nil, header, reported).Status, "%s: %s", header, reported)
 		}
 	}
+
+	admin.Expect(403, "GET", "/admin/v1/clients", nil, "X-Real-IP", outsideAddress, "X-Forwarded-For", insideAddress)
+	admin.Expect(403, "GET", "/admin/v1/clients", nil, "Forwarded", `proto=https;for="[2001:db8::1]"`, "X-Forwarded-For", insideAddress)
+	admin.Expect(200, "GET", "/admin/v1/clients", nil, "Forwarded", `for="`+insideAddress+`:4711";proto=https, host=a`)
 }
 
 // TestAdminAllowCoversTheOtherDoors has the credentials that the table of permissions does not try.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
@@ -68,4 +69,18 @@ func TestASessionCountsOnlyAtItsProvidersClients(t *testing.T) {
 
 	s.patch("identity-providers/corp", object{"clients": []string{"web", "wiki"}})
 	assert.NotNil(t, s.tryGrant(b, "wiki", online, "prompt", "none"))
+}
+
+func TestKeyraftsOwnPagesOfferAProviderToItsDevices(t *testing.T) {
+	t.Parallel()
+	s := newVendorSite(t, testpeer.Okta, nodeOptions{})
+	s.create("clients", object{"client_id": "tv", "grant_types": []oauth.GrantType{oauth.GrantDeviceCode}})
+	account, err := url.Parse(s.url + "/account")
+	require.NoError(t, err)
+
+	for client, isOffered := range map[string]bool{"tv": true, oauth.PortalClient: true, "web": false} {
+		s.patch("identity-providers/corp", object{"clients": []string{client}})
+		page := newBrowser(t, "ada").send(&navigation{to: account})
+		assert.Equal(t, isOffered, providerButton.MatchString(page.Text), client)
+	}
 }

@@ -84,7 +84,7 @@ func TestAKeycloakImportBringsWhatProvidersDidOrReportsIt(t *testing.T) {
 		expectFields(t, o, "identity-providers/"+name, fields...)
 	}
 
-	o.Expect(200, "PATCH", "/admin/v1/identity-providers/corp", `{"role_mapping":null,"local_logout":false}`)
+	o.Expect(200, "PATCH", "/admin/v1/identity-providers/corp", `{"role_mapping":null,"local_logout":false,"subject_claim":"sub"}`)
 	again := runMigration(t, o, 1, "keycloak", realm)
 	assert.Equal(t, map[string]int{"exists": 7, "refused": 1}, again.Count["identity provider"], "a later run must still bring the links")
 }

@@ -127,6 +127,9 @@ func (r *Row) listDifferences(existing map[string]any) (differs []difference, er
 	if existing[atSubscriptions] == true {
 		delete(wanted, "apis")
 	}
+	if r.Kind == KindProvider && wanted["subject_claim"] == "" && existing["subject_claim"] == "sub" { // which is the default
+		delete(wanted, "subject_claim")
+	}
 	unseen := []string{
 		"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description",
 		"key_sha256",
