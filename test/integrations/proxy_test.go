@@ -187,7 +187,9 @@ func (p *proxyGuide) checkSandbox() {
 	}
 
 	p.checkFronts("sandbox key refused", func(t *testing.T, base string) {
-		await(t, base, func(r response) bool { return strings.Contains(r.header.Get("WWW-Authenticate"), "keeps a sandbox key from production") })
+		await(t, base, func(r response) bool {
+			return strings.Contains(r.header.Get("WWW-Authenticate"), "keeps a sandbox key from production")
+		})
 		assertRefused(t, send(t, "GET", base+"/orders/5", token), http.StatusForbidden, "sandbox_backend")
 	})
 	p.runScript("keyraft api update orders --sandbox-backend proxy --yes")
