@@ -52,6 +52,7 @@ func (s *site) readAnswer(path string) (answer any) {
 func (s *site) checkLists(want lists, ignored ...string) {
 	s.t.Helper()
 	require.NotEmpty(s.t, want)
+	ignored = append([]string{"warnings"}, ignored...) // advice is not stored, and each release has its own
 	for _, path := range slices.Sorted(maps.Keys(want)) {
 		bare, _, _ := strings.Cut(path, "?")
 		if slices.Contains(ignored, bare) {
