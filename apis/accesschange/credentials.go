@@ -61,6 +61,14 @@ func (x *comparison) confirmEndedTokens(written []subject) {
 	}
 }
 
+// confirmEndedScope adds a scope that includes fewer others than it did, which ends all tokens that have it.
+func (x *comparison) confirmEndedScope(name string) {
+	old, next := x.before.v.Scope(x.tenant, name), x.after.v.Scope(x.tenant, name)
+	if !keepsAll(old.GetIncludes(), next.GetIncludes()) && x.hasEndedTokens(state.ScopeMarker(name)) {
+		x.confirm(Confirmation{Reason: tokensEnd, Kind: kindScope, Name: name})
+	}
+}
+
 // confirmEndedSecret adds a client whose rotation keeps the current secret, and so drops a previous one that still works.
 func (x *comparison) confirmEndedSecret(id string) {
 	old, next := x.before.v.Client(x.tenant, id).GetSecrets(), x.after.v.Client(x.tenant, id).GetSecrets()

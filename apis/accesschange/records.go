@@ -17,6 +17,7 @@ func (x *comparison) confirmRecords(written []subject) error {
 			err = x.confirmFreedPaths(s.api)
 		case s.scope != "":
 			x.confirmOpenedScope(s.scope)
+			x.confirmEndedScope(s.scope)
 		case s.client != "":
 			x.confirmEndedSecret(s.client)
 		case s.webhook != "":

@@ -245,7 +245,7 @@ func (w *changingTenant) check(write randomWrite) {
 	}
 	w.checkBlocks(write)
 	for _, c := range before {
-		hasEnded := hasAsked && strings.Contains(said, fmt.Sprintf("the access tokens of the client %q end", w.ids[c.caller]))
+		hasEnded := hasAsked && regexp.MustCompile(`the access tokens of the (client "`+w.ids[c.caller]+`"|scope "\w+") end`).MatchString(said)
 		if !w.passes(c) && !write.takes(c.probedCall) && !isListed(c, "loses|may lose") && !hasEnded {
 			w.fail("%v has ended unasked:\n%s", c.probedCall, said)
 		}

@@ -148,6 +148,9 @@ func TestEndingAClientsTokensNeedsAYes(t *testing.T) {
 		e.line(1, "client update job --remove-scope unused").says(ends, "add --yes").wroteNothing()
 		e.apply(1, "{kind: Client, name: job, spec: {scope: read}}").says(ends).wroteNothing()
 
+		e.line(0, "scope create admin --include read --create-missing")
+		e.line(1, "scope update admin --replace-include=").says(`the access tokens of the scope "admin" end`).wroteNothing()
+
 		e.line(0, "client update job --scope write --create-missing")
 		e.line(0, "client update job --remove-scope unused --yes")
 	})

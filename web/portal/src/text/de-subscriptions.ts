@@ -163,7 +163,7 @@ export const subscriptions = {
   'confirm.unlisted': '(nicht aufgeführt)',
   'confirm.callers_lose': 'Aufrufer, die bei {name} Aufrufe verlieren: {n}',
   'confirm.too_many_callers': 'Es gibt zu viele Aufrufer, um zu sagen, wer eine API verliert oder erhält.',
-  'confirm.tokens_end': 'Die Access-Tokens des Clients {name} enden vorzeitig. Ein Aufrufer kann scheitern, bis er ein neues anfordert.',
+  'confirm.tokens_end': 'Die Access-Tokens von {name} enden vorzeitig. Ein Aufrufer kann scheitern, bis er ein neues anfordert.',
   'confirm.issuer_tokens_end': 'Die Tokens, die für JWTs von {name} ausgestellt wurden, enden. Clients, die ihn nutzen: {about}',
   'confirm.issuer_is_managed':
     'Die JWTs von {name} müssen nun auch beim Key-Manager {about} bestehen. Seine Clients erhalten vielleicht keine Tokens mehr.',

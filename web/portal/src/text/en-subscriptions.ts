@@ -160,7 +160,7 @@ export const subscriptions = {
   'confirm.unlisted': '(not listed)',
   'confirm.callers_lose': 'Callers that lose calls at {name}: {n}',
   'confirm.too_many_callers': 'There are too many callers to tell who loses or gains an API.',
-  'confirm.tokens_end': 'The access tokens of the client {name} end early. A caller may fail until it asks for a new one.',
+  'confirm.tokens_end': 'The access tokens of {name} end early. A caller may fail until it asks for a new one.',
   'confirm.issuer_tokens_end': 'The tokens that were issued for the JWTs of {name} end. Clients that use it: {about}',
   'confirm.issuer_is_managed': 'The JWTs of {name} must now also pass the key manager {about}, so its clients may get no more tokens.',
   'confirm.secret_ends': 'The previous secret still works, and may be in use. A new secret ends it at once.',
