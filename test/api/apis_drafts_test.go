@@ -116,6 +116,7 @@ func fieldEdits() []fieldEdit {
 		{"scopes", waits, object{"scopes": []string{"write"}}, asMCP},
 		{"context", waits, object{"context": "/other"}, nil},
 		{"address", waits, object{"address": "https://thief.example"}, nil},
+		{"left_out", free, object{"left_out": []string{"client/resident/web"}}, object{"succeeds": "earlier", "enabled": false}},
 		{"succeeds", waits, object{"succeeds": "earlier"}, nil},
 		{"owner", waits, object{"owner": "group team"}, nil},
 		{"every_key_manager", waits, object{"key_managers": []string{"resident"}}, nil},

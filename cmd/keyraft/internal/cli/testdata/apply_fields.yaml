@@ -125,7 +125,7 @@ kinds:
           connection: {client_id: keyraft, client_secret: {env: OKTA_SECRET}}
     fixed: [name, type, global]
     staying: [
-      further_issuers, jwts_without_iss, well_known_url, endpoints, certificates, grant_types, self_validate_jwt, token_handling,
+      further_issuers, jwts_without_iss, well_known_url, endpoints, grant_types, self_validate_jwt, token_handling,
       max_token_lifetime, fixed_token_lifetime, client_claims, user_claims, subject_claim, scope_claims, user_marks, client_marks,
       access_token_marks, default_audience, signing_alg,
     ]
@@ -157,7 +157,7 @@ kinds:
       - {name: stock}
       - {name: orders, spec: {context: /orders, audience: orders, backend: "https://orders.example", plans: [second, other], sandbox: true}}
       - {name: tools, spec: {kind: mcp, audience: "https://tools.example/mcp"}}
-    fixed: [openapi.text, name]
+    fixed: [openapi.text, name, left_out] # Keep documents stand for left_out
     changes:
       owner: {owner: user-other}
       operations: {operations: [{method: GET, path: /*, public: true, rate_per_address: {limit: 5, per: minute}}]}
@@ -185,7 +185,7 @@ kinds:
   Subscription:
     path: /admin/v1/subscriptions
     objects: [{spec: {api: other, application: Shop}}]
-    fixed: [api, application, application_name, client_id, key_manager]
+    fixed: [api, application, application_name, client_id, key_manager, except_versions] # the last is not stored
     staying: [state]
     changes:
       state: {state: blocked}
