@@ -111,7 +111,7 @@ func (r *request) fitVersionRules(c command.Command) (strayCopies []string) {
 	return strayCopies
 }
 
-// deleteStrayCopies deletes what a new version has just copied for these holders, apart from blocks.
+// deleteStrayCopies deletes what a new version has just copied for these holders. A block stays, without its terms.
 func (a *api) deleteStrayCopies(r *request, name string, holders []string) error {
 	if len(holders) == 0 {
 		return nil
@@ -128,8 +128,12 @@ func (a *api) deleteStrayCopies(r *request, name string, holders []string) error
 
 	for _, holder := range holders {
 		copied, err := r.view.Subscription(r.tenant, name, holder)
-		if err == nil && copied != nil && !copied.IsBlock() {
-			err = a.Propose.Commit(command.WithoutKey(r.ctx), r.buildReplacement(copied, nil, 0))
+		if err == nil && copied != nil {
+			var block *state.Subscription
+			if copied.IsBlock() {
+				block = &state.Subscription{Tenant: r.tenant, Api: name, Holder: holder, Blocked: true}
+			}
+			err = a.Propose.Commit(command.WithoutKey(r.ctx), r.buildReplacement(copied, block, copied.GetGeneration()))
 		}
 		if err != nil && !errors.Is(err, command.NotFound) {
 			return err

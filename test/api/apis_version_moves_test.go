@@ -130,6 +130,20 @@ func TestAtLevel2AVersionLeavesSomebodyOutOnlyAsItCopies(t *testing.T) {
 	assert.Contains(t, ann.Expect(409, "POST", "/admin/v1/apis/pay/versions", waiting).Body, "feature level 3")
 }
 
+func TestALeftOutSubscriberGetsHerBlockWithoutHerTerms(t *testing.T) {
+	t.Parallel()
+	withLinesOfBothLevels(t, func(t *testing.T, f *lineFixture) {
+		f.publishPay()
+		f.cli("subscription block pay --application Her")
+		f.cli("api new-version pay2 pay3 --context /pay3 --leave-out application/" + f.ids["Her"])
+		assert.Equal(t, "blocked", f.termsAt("pay3")["Her"][0])
+		assert.Contains(t, f.cli("export --kind API,Application,Subscription"), "Subscription/pay3/application/Her")
+
+		f.cli("subscription unblock pay --application Her --yes")
+		assert.Equal(t, []string{"pay", "pay2"}, f.admitting("Her", "pay", "pay2", "pay3"))
+	})
+}
+
 func TestAnAPICannotSucceedItsLaterVersion(t *testing.T) {
 	t.Parallel()
 	withLinesOfBothLevels(t, func(t *testing.T, f *lineFixture) {

@@ -86,11 +86,16 @@ func (p *Plan) readPublishedKeys(ctx context.Context, s *Step) error {
 // publishes one.
 func (s *Step) followPublished(spec object, name, path string) bool {
 	published, have := valueAt(s.published, path), valueAt(s.live.members, path)
-	if published != nil && !reflect.DeepEqual(published, have) {
-		spec[name] = replaceMembers(have, published)
-		s.addNote("%s becomes what its server publishes; to keep another value, name it in the file", formatPath(path))
+	if published == nil || reflect.DeepEqual(published, have) {
+		return published != nil
 	}
-	return published != nil
+
+	spec[name] = replaceMembers(have, published)
+	if path == "certificates" && valueAt(s.doc.spec, "endpoints.jwks") != nil { // that counts without them
+		spec[name] = nil
+	}
+	s.addNote("%s becomes what its server publishes; to keep another value, name it in the file", formatPath(path))
+	return true
 }
 
 // readDiscovered returns what a stored key manager's server publishes today, or nil if that cannot be read.

@@ -70,9 +70,10 @@ func (s *Step) noteUnstoredLeftOut(result *stored) {
 // keepCopiesOut adds a Keep document for each subscriber that a version leaves out, or that it lacks although its predecessor has her.
 // Otherwise a cluster that is set up from the export would let her in.
 func (e *Export) keepCopiesOut(ctx context.Context, tenant string, all []*candidate) error {
-	isThere, subscriptions := map[identity]bool{}, map[string][]*candidate{}
+	byIdentity, subscriptions := map[identity]*candidate{}, map[string][]*candidate{}
+	isOnlyBlock := func(c *candidate) bool { return c.raw["state"] == "blocked" && c.raw["key_type"] == nil }
 	for _, c := range all {
-		isThere[c.identify()] = true
+		byIdentity[c.identify()] = c
 		if c.kind.name == kindSubscription && !c.isLeftOut() {
 			api := textOf(splitSubscriptionName(c.name), "api")
 			subscriptions[api] = append(subscriptions[api], c)
@@ -90,7 +91,8 @@ func (e *Export) keepCopiesOut(ctx context.Context, tenant string, all []*candid
 
 		for _, c := range subscriptions[textOf(version.raw, "succeeds")] {
 			copied := target{c.kind, tenant, nameSubscription(mergePatch(splitSubscriptionName(c.name), object{"api": version.name}))}
-			isLeftOut := !isThere[copied.identify()]
+			own := byIdentity[copied.identify()]
+			isLeftOut := own == nil || isOnlyBlock(own) && !isOnlyBlock(c) // she would have the terms once the block is lifted
 			if version.raw["awaits_subscribers"] == true {
 				members, err := e.cluster.resolveSubscriber(ctx, copied)
 				if err != nil {

@@ -113,7 +113,9 @@ func TestKeysThatDifferFromThePublishedOnesAreADifference(t *testing.T) {
 		e.apply(0, file(more+", certificates: "+keys("/others")), "--dry-run").says(matches)
 		e.apply(3, file(more), "--dry-run").says("certificates becomes what its server publishes")
 		e.apply(0, file(more), "--yes")
-		expectFields(t, e.Client, "key-managers/"+name, keys("/keys"))
+		expectFields(t, e.Client, "key-managers/"+name, `"`+issuer+`/keys"`)
+		assert.NotContains(t, e.Expect(200, "GET", "/admin/v1/key-managers/"+name, nil).Body, "/others")
+		e.apply(0, file(more), "--dry-run").says(matches)
 	}
 
 	server.Close()
