@@ -280,13 +280,13 @@ func TestWhoeverCallsAnOpenAPIIsToldOfItsEnd(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()
 	s := newSignUpFixture(t, `{"grant_types":["password","client_credentials"]}`)
-	gateway := s.runGateway(nil)["listen"]
+	gateway := s.runGateway(map[string]string{})["listen"]
 	s.create("apis", object{"name": "shop", "subscription": "open"})
 	ann, tom := s.signInAsDeveloper("ann", object{"email": "ann@example.com"}), s.signInAsDeveloper("tom", object{"email": "tom@example.com"})
 	calling, idle := ann.createApp("Shop"), tom.createApp("Idle")
 	key := ann.As(keyAuth(ann.expectJSON(201, "POST", calling+"/keys", object{"key_type": "PRODUCTION"})))
 	s.awaitTenantReceipt()
-	gateway.As("Bearer "+key.askOwnToken()).Expect(200, "GET", "/validate?api=shop", nil)
+	gateway.As("Bearer "+key.askOwnToken()).Expect(204, "GET", "/validate?api=shop", nil)
 	testwait.Until(t, "the call is in the log", func() bool {
 		s.clock.putForward(time.Second)
 		api, _ := s.node.LocalView().API("default", "shop")
