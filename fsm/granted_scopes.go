@@ -58,7 +58,9 @@ func (s step) followScopes(old, api *state.API, found *state.Subscription) {
 	} else {
 		s.carryGrant(old, api, next)
 	}
-	if !proto.Equal(found, next) {
+	// A request without a list now asks for other scopes, so an approval that names the generation which it has seen must fail.
+	asksOtherwise := api.GetListsGrants() && found.GetAsked() != nil && !found.GetAsked().GetLimited()
+	if asksOtherwise || !proto.Equal(found, next) {
 		s.storeSubscription(found, next)
 	}
 }

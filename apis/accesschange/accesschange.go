@@ -128,7 +128,7 @@ func Find(ctx context.Context, before, after *state.View, writes *Writes, reader
 			ctx: ctx, tenant: tenant, reader: reader, report: report, budget: &budget, writes: writes,
 			before: newSide(before, tenant, now.Unix()), after: newSide(after, tenant, now.Unix()),
 			questions: map[string]*question{}, callers: map[string][]caller{}, lostReaches: map[state.ClientRef]lostReach{},
-			grantees: map[string]bool{}, tokenHolders: map[string]bool{},
+			grantees: map[string]bool{}, unsubscribed: map[[2]string]bool{}, tokenHolders: map[string]bool{},
 		}
 		if x.after.tenant == nil {
 			continue
@@ -161,9 +161,10 @@ type comparison struct {
 	before, after *side
 	managerRisks  map[uint64]*change
 	lostReaches   map[state.ClientRef]lostReach
-	asksNothing   bool            // see onlyDecides
-	grantees      map[string]bool // see noteGrantee
-	tokenHolders  map[string]bool // see noteTokenHolder
+	asksNothing   bool               // see onlyDecides
+	grantees      map[string]bool    // see noteGrantee
+	unsubscribed  map[[2]string]bool // the APIs and holders of the subscriptions that the writes delete by name
+	tokenHolders  map[string]bool    // see noteTokenHolder
 
 	questions map[string]*question // by API
 	callers   map[string][]caller  // by holder
@@ -333,7 +334,7 @@ func (x *comparison) compareHolder(pair *apiPair, holder string) error {
 // addLoss counts a loss unless it is nil.
 func (x *comparison) addLoss(pair *apiPair, holder string, lost *change) {
 	x.add(&x.report.Loses, pair, holder, lost)
-	if lost.needsConfirmation() {
+	if lost.needsConfirmation() && !x.unsubscribed[[2]string{pair.name, holder}] {
 		x.confirmCaller(callersLose, pair, holder)
 	}
 }

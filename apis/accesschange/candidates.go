@@ -70,7 +70,8 @@ func (x *comparison) ask(s subject) error {
 		if (old == nil) == (next == nil) && isHarmless(old, next) {
 			return nil
 		}
-		if err := x.askAboutRoute(old, next); err != nil {
+		err = errors.Join(x.askAboutRoute(old, next), x.confirmSharedBackend(old, next), x.confirmReopenedByVersion(old, next))
+		if err != nil {
 			return err
 		}
 

@@ -74,6 +74,8 @@ func (x *comparison) noteGrantee(s subject) error {
 		return err
 	case s.holder != "" && (s.api == "" || x.after.v.SubscriptionRule(x.tenant, s.api, s.holder).IsActive()):
 		note(s.holder, true)
+	case s.holder != "" && x.after.v.SubscriptionRule(x.tenant, s.api, s.holder) == nil:
+		x.unsubscribed[[2]string{s.api, s.holder}] = true
 	}
 	return nil
 }

@@ -139,9 +139,8 @@ func (x *comparison) confirmOpenedRules(pair *apiPair) {
 		}
 	}
 
-	reopens := func(op sample) bool { return !r.before.knows(op) && r.unclosed.knows(op) && r.after.knows(op) }
-	if i := slices.IndexFunc(all, reopens); i >= 0 {
-		confirm(operationOpens, all[i].operation)
+	if op, reopens := r.findReopened(); reopens {
+		confirm(operationOpens, op.operation)
 	}
 	if r.after.api.IsOpen() && !r.before.api.IsOpen() {
 		confirm(apiOpens, "")
@@ -149,6 +148,16 @@ func (x *comparison) confirmOpenedRules(pair *apiPair) {
 	if path, widens := findWiderBackend(r.before.api, r.after.api); widens {
 		confirm(backendWidens, path+"/")
 	}
+}
+
+// findReopened returns a request that only a closed operation has refused, and that passes now.
+func (r *revision) findReopened() (_ sample, reopens bool) {
+	for _, op := range slices.Concat(r.samples, r.after.public) {
+		if !r.before.knows(op) && r.unclosed.knows(op) && r.after.knows(op) {
+			return op, true
+		}
+	}
+	return sample{}, false
 }
 
 // findWiderBackend returns the path of an API's backend, if that has moved up at the same server.

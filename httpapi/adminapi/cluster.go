@@ -138,7 +138,7 @@ func (a *api) resumeCopy(r *request) error {
 		return err
 	}
 	if r.view.Cluster().GetIsCopy() { // below the level of copies, there is no such command
-		if err := command.Propose(a.Propose).Commit(r.ctx, &command.ResumeCopy{}); err != nil {
+		if err := a.Propose.Commit(r.ctx, &command.ResumeCopy{}); err != nil {
 			return err
 		}
 	}
@@ -161,7 +161,7 @@ func (a *api) setIssuer(r *request) error {
 	}
 
 	in.Issuer = issuer
-	if err := command.Propose(a.Propose).Commit(r.ctx, &command.SetIssuer{Issuer: issuer, Fixed: true}); err != nil {
+	if err := a.Propose.Commit(r.ctx, &command.SetIssuer{Issuer: issuer, Fixed: true}); err != nil {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, in)

@@ -217,3 +217,31 @@ func TestEndingALeakedSecretSaysWhichOneStillWorks(t *testing.T) {
 		assert.Regexp(t, `The current secret, from 20\S+, still works`, got.text)
 	}
 }
+
+func TestAWayRoundAnotherAPIsRulesNeedsAYes(t *testing.T) {
+	atBothLevels(t, func(_ *testing.T, e *applyEnv) {
+		e.publishOrders()
+		const backend = " --backend http://shop.internal/orders"
+		for line, reason := range map[string]string{
+			"api create same --context /same --public GET|/*" + backend:                                  "the API orders has guarded",
+			"api create same --context /same --public GET|/list" + backend:                               "the API orders has guarded",
+			"api create same --context /same --subscription open" + backend:                              "the API orders has guarded",
+			"api create orders2 --succeeds orders --context /v2 --operation *|/*=read" + backend:         "/internal is closed",
+			"api create orders2 --succeeds orders --context /v2 --operation GET|/*=read" + backend + "2": "/internal is closed",
+		} {
+			e.line(1, line).says(reason, "--yes").wroteNothing()
+		}
+
+		e.line(0, "api create hooks --context /hooks --public POST|/hook"+backend)
+		e.line(0, "api create staff --context /staff"+backend)
+		e.line(0, "api create site --context /site --public GET|/* --backend http://shop.internal/site")
+		e.line(1, "api update site"+backend).says("has guarded")
+	})
+}
+
+func TestDeletingASubscriptionNamesItsLoss(t *testing.T) {
+	atBothLevels(t, func(_ *testing.T, e *applyEnv) {
+		e.publishOrders()
+		e.line(0, "subscription delete orders --client-id job")
+	})
+}

@@ -93,6 +93,7 @@ func (w *changingTenant) pickSubscriptionChange(api string) randomWrite {
 		write.takes, write.neverAsks, write.blocks = isHers, true, caller+" "+api[:3]
 	case "delete":
 		write.grants = func(c probedCall) bool { return isHers(c) && isVersionOf(c.api, api) } // it lifts a block
+		write.takes = func(c probedCall) bool { return isHers(c) && c.api == api }
 	default:
 		write.grants = isHers
 	}

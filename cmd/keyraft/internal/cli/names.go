@@ -208,6 +208,9 @@ func (r resolver) resolveSetting(kind namedKind, flag, variable string) error {
 }
 
 func (r resolver) resolveFlag(f *pflag.Flag) error {
+	if baseFlagName(f) == leaveOutFlag {
+		return r.resolveLeftOut(f)
+	}
 	kind := kindOfFlag(r.cmd, baseFlagName(f))
 	if kind == "" {
 		return nil

@@ -505,7 +505,8 @@ func isForbidden(err error) bool { return admin.StatusOf(err) == http.StatusForb
 
 // looksAtSubscribers reports whether the command may mean an application that the caller knows only from a subscription.
 func looksAtSubscribers(cmd *cobra.Command) bool {
-	return cmd.CommandPath() == "keyraft usage" || cmd.Parent().Name() == "subscription" && cmd.Name() != "request"
+	return cmd.CommandPath() == "keyraft usage" || cmd.Flags().Changed(leaveOutFlag) ||
+		cmd.Parent().Name() == "subscription" && cmd.Name() != "request"
 }
 
 // generatedID matches the ID of an application.

@@ -138,6 +138,19 @@ func TestApproveGrantsOnlyTheRequestThatWasSeen(t *testing.T) {
 	assert.Subset(t, root.object(approve+" --generation "+second), map[string]any{"state": "active", "scopes": []any{"write"}})
 }
 
+func TestAnApprovalGrantsNoScopeThatCameAfterItsRequestWasSeen(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	dev := root.asUser("dev", "developer", "keyraft:applications")
+	root.line(0, "api create orders --create-missing --operation GET|/*=read")
+	dev.line(0, "application create Shop")
+	id := dev.object("subscription request orders --application Shop")["id"].(string)
+	seen := fmt.Sprint(root.Expect(200, "GET", "/admin/v1/subscriptions/"+id, nil).JSON["generation"])
+
+	root.line(0, "api update orders --create-missing --operation DELETE|/*=erase")
+	root.line(1, "subscription approve orders --application Shop --generation "+seen).says("erase").wroteNothing()
+}
+
 func TestAnApprovalCanBeHeldToTheReviewedClient(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
@@ -253,7 +266,8 @@ func TestAChangeFirstSaysWhomItLocksOut(t *testing.T) {
 	e.line(1, "api create ledger --audience ledger").says(`client "batch" loses access`, "add --yes").wroteNothing()
 	e.line(0, "api create ledger --audience ledger --yes").says("Only subscribers can call it")
 	e.line(0, "subscription create ledger --client-id job").says(`client "job" gains access to "ledger"`)
-	e.line(1, "subscription delete ledger --client-id job").says(loss, "add --yes").wroteNothing()
+	e.line(0, "subscription delete ledger --client-id job").says(loss)
+	e.line(0, "subscription create ledger --client-id job")
 	e.line(0, "subscription block ledger --client-id job").says(loss)
 	e.line(0, "subscription delete ledger --client-id job")
 	e.line(0, "api delete ledger --yes").says(`client "batch" gains access`)
