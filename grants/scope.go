@@ -87,6 +87,8 @@ type scopeRequest struct {
 	drop        bool // leave out what is denied, instead of failing
 	dropForUser bool // the same, but only for what the user lacks a role for
 	narrowsUser bool // the same, except for Keyraft's own scopes, without which a tool for Keyraft can do nothing
+
+	sunsets policy.Sunsets // for a request without a scope; may be nil
 }
 
 // scopesForUser returns the request for a user's token. user is nil if she is not known yet.
@@ -99,7 +101,7 @@ func scopesForUser(v *state.View, tenant *state.Tenant, client *state.Client, us
 // scopesForClient returns the request for a token without a user.
 func scopesForClient(in *Input) scopeRequest {
 	holder, drop := policy.ForClient(in.View, in.Tenant, in.Client), in.Tenant.GetSettings().GetNarrowScopes()
-	return scopeRequest{Holder: holder, v: in.View, tenant: in.Tenant, client: in.Client, drop: drop}
+	return scopeRequest{Holder: holder, v: in.View, tenant: in.Tenant, client: in.Client, drop: drop, sunsets: in.sunsets}
 }
 
 // limitTo adds a limit to those that the request has.
@@ -116,7 +118,9 @@ func (r *scopeRequest) limitTo(allows func(scope string) bool) {
 func (r *scopeRequest) decide(asked string) (string, error) {
 	if asked == "" {
 		var space [16]string
+		r.Sunsets = r.sunsets // or deleting an API that has ended would still revoke the tokens for its successor
 		scopes := r.AppendScopes(space[:0])
+		r.Sunsets = nil
 		return r.keepAllowed(scopes, func(name string) bool { return isUserOnlyScope(name) || needsRequest(r.client, name) })
 	}
 

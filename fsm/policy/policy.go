@@ -18,7 +18,7 @@ type Holder struct {
 	RootClient string
 	// OnlyGiven leaves out the scopes that a key may merely ask for at an open API. The state machine compares without them.
 	OnlyGiven bool
-	// Sunsets, if set, makes an API that has ended give no audience, like a disabled one.
+	// Sunsets, if set, makes an API that has ended give no audience and list no scope, like a disabled one.
 	Sunsets Sunsets
 
 	v      *state.View

@@ -177,7 +177,7 @@ func (h *Holder) AppendScopes(scopes []string) []string {
 	scopes = append(scopes, h.namedScopes()...)
 	h.eachOwnSubscription(func(api *state.AudienceRule, s *state.Subscription) {
 		for _, name := range api.GetScopes() {
-			if h.findSourceIn(s, api, name) == subscribed {
+			if h.findSourceIn(s, api, name) == subscribed && !h.hasEnded(api) {
 				scopes = append(scopes, name)
 			}
 		}
@@ -197,11 +197,15 @@ func (h *Holder) AppendScopes(scopes []string) []string {
 func (h *Holder) AppendScopesAt(scopes []string, api string) []string {
 	rule := h.v.ScopesOfAPI(h.tenant.GetId(), api)
 	for _, name := range rule.GetScopes() {
-		if h.findSourceAt(rule, name) == subscribed {
+		if h.findSourceAt(rule, name) == subscribed && !h.hasEnded(rule) {
 			scopes = append(scopes, name)
 		}
 	}
 	return scopes
+}
+
+func (h *Holder) hasEnded(api *state.AudienceRule) bool {
+	return h.Sunsets != nil && h.Sunsets.HasEnded(h.v, h.tenant.GetId(), api)
 }
 
 // ListScopesForAPIKey returns the scopes that an API key has if it names none, sorted. These are the ones that the holder may have at

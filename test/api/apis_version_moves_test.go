@@ -251,6 +251,26 @@ func (p *partnerAtV2) expectCallsToPass(after string) {
 	}
 }
 
+func TestDeletingAnEndedVersionSparesTheTokensSinceItsSunset(t *testing.T) {
+	t.Parallel()
+	f := newLineFixture(t, true)
+	for name, scope := range map[string]string{"pay": "old:write", "pay2": "new:write"} {
+		f.create("scopes", object{"name": scope})
+		f.create("apis", object{"name": name, "context": "/" + name, "partners": true, "operations": []object{needs("POST", "/*", scope)}})
+	}
+	p := f.startPartner(func(id string) {
+		f.subscribe("pay", object{"application": id})
+		f.subscribe("pay2", object{"application": id})
+	})
+
+	f.cli("api deprecate pay --sunset 2100-01-01 --yes")
+	f.cli(fmt.Sprint("api update pay --yes --set sunset_at=", time.Now().Unix()-60))
+	token := p.client.askOwnToken()
+	f.cli("api delete pay --yes")
+	p.awaitTenantReceipt()
+	assert.Equal(t, 204, p.ask("pay2", "POST", "/1", "Authorization", "Bearer "+token))
+}
+
 func TestRetiringAVersionByCommandsFailsNoCallAtTheNext(t *testing.T) {
 	t.Parallel()
 	f := newLineFixture(t, true)
