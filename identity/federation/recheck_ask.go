@@ -25,7 +25,7 @@ const (
 	storeTimeout  = 15 * time.Second // for the write of the outcome
 	recheckTime   = 2*askTimeout + answerTimeout + storeTimeout
 
-	claimPause   = 50 * time.Millisecond
+	claimPause = 50 * time.Millisecond
 
 	maxRechecks = 64 // of one provider at a time
 )

@@ -15,6 +15,8 @@ import (
 const WaitingAdvice = "has not signed in since the provider's subject_claim changed, and may be the same person; " +
 	"wait for her login, or give it her new subject with keyraft user link"
 
+const maxNamesakes = 16
+
 // FindWaiting returns a waiting account of p that has one of these names or addresses there, or nil. p may be nil.
 func (l *Broker) FindWaiting(v *state.View, p *state.IdentityProvider, names ...string) (*state.User, error) {
 	claims := []string{"sub", "oid"}
@@ -60,7 +62,8 @@ func findByNames(v *state.View, p *state.IdentityProvider, former string, names 
 			add(v.UserByName(p.GetTenant(), key))
 		}
 		ids, errIDs := v.UsersAtProvider(p.GetTenant(), former, state.NameEmail, strings.ToLower(name))
-		err = errors.Join(err, errIDs)
+		imported, errImported := identity.UsersByAddress(v, p.GetTenant(), name, maxNamesakes) // they may never have signed in
+		users, err = append(users, imported...), errors.Join(err, errIDs, errImported)
 		for _, id := range ids {
 			add(v.User(p.GetTenant(), id))
 		}

@@ -93,6 +93,18 @@ func (o *onePerson) changeKey() {
 	}
 }
 
+func TestAnImportedAccountThatWaitsForItsNewKeyGetsNoTwin(t *testing.T) {
+	t.Parallel()
+	source, p := startSCIMWithProvider(t)
+	p.Expect(201, "POST", "/admin/v1/users", object{
+		"username": "sam", "email": "sam@corp.example", "email_verified": true,
+		"imported": object{"links": []object{{"provider": "corp", "subject": "k1"}}},
+	})
+	p.patch(cutOffCorp, 200, `{"subject_claim":"oid"}`)
+	twin := scimUser("samuel", `"externalId":"k2"`, `"emails":[{"value":"sam@corp.example"}]`)
+	assert.Contains(t, source.Expect(409, "POST", "/Users", twin).Body, "keyraft user link")
+}
+
 func TestAnAccountThatWaitsForItsNewKeyGetsNoTwin(t *testing.T) {
 	t.Parallel()
 	o := &onePerson{claim: "sub"}

@@ -20,6 +20,7 @@ func (r resolver) resolveLeftOut(f *pflag.Flag) error {
 		if !strings.HasPrefix(value, prefix) {
 			kind, prefix = kindClient, "client/"+match.Resident+"/"
 		}
+		value = strings.Replace(value, "client/"+builtInManager+"/", prefix, 1)
 		text, isKnownForm := strings.CutPrefix(value, prefix)
 		if !isKnownForm || kind == kindApplication && generatedID.MatchString(text) {
 			continue

@@ -15,5 +15,8 @@ func TestLeaveOutTakesNamesAndRefusesStrangers(t *testing.T) {
 		e.line(0, publish+"application/Shop")
 		e.line(1, "subscription get orders2 --application Shop")
 		e.line(0, "subscription get orders2 --client-id job")
+
+		e.line(0, "api new-version orders2 orders3 --context /v3 --leave-out client/built-in/job")
+		e.line(1, "subscription get orders3 --client-id job")
 	})
 }
