@@ -1187,7 +1187,7 @@ components:
       type: object
       description: What revoking the tokens of a key has done. It has a receipt if one was requested
       properties:
-        current_secret_created_at: {type: integer, format: int64, description: 'After `end-leaked-secret`: when the secret was made that still works'}
+        current_secret_created_at: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/current_secret_created_at'}
         ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/ended'}
         not_ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/not_ended'}
         warnings: {type: array, items: {type: string}}
