@@ -31,7 +31,7 @@ func (l *sharedLog) String() string {
 	return l.text.String()
 }
 
-// TestDifferentIssuerCausesAWarning joins a node with another issuer, and restores a backup under another issuer.
+// TestDifferentIssuerCausesAWarning joins a node with another issuer, changes the cluster's, and restores an earlier backup.
 // Each time, a warning must name both issuers.
 func TestDifferentIssuerCausesAWarning(t *testing.T) {
 	t.Parallel()
@@ -48,10 +48,13 @@ func TestDifferentIssuerCausesAWarning(t *testing.T) {
 	if !namesBoth(log.String()) {
 		t.Errorf("the log of the new node:\n%s", log.String())
 	}
+	follower := NewClient(t, second.URL, admin.Auth)
+	assert.True(t, namesBoth(follower.Await(200, "GET", "/admin/v1/cluster/status", nil).Body), "the status of the new node")
+
+	follower.Await(200, "POST", "/admin/v1/cluster/issuer", object{"issuer": other})
 	testwait.Until(t, "a warning in the status of the first node", func() bool {
 		return namesBoth(admin.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body)
 	})
-	follower := NewClient(t, second.URL, admin.Auth)
 	restored := follower.Await(200, "POST", "/admin/v1/cluster/snapshot", backup, "Content-Type", "application/octet-stream")
 	assert.True(t, namesBoth(restored.Body), "the response to the restore: %s", restored.Body)
 }

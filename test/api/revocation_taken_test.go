@@ -11,7 +11,7 @@ import (
 func TestAClientsLostScopeEndsItsOwnTokensWithIt(t *testing.T) {
 	t.Parallel()
 	for name, take := range map[string]func(*fixture){
-		"from the client": func(s *fixture) { s.expectCLI(0, "client", "update", "shop", "--remove-scope", "shop:admin") },
+		"from the client": func(s *fixture) { s.expectCLI(0, "client", "update", "shop", "--remove-scope", "shop:admin", "--yes") },
 		"from the tenant": func(s *fixture) { s.Expect(204, "DELETE", "/admin/v1/scopes/shop:admin", nil) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -234,9 +234,12 @@ func TestNothingGivesADeletedNameBackAsASideEffect(t *testing.T) {
 	require.NoError(t, err)
 	alice.Roles, alice.Groups = []string{"staff"}, []string{"staff"}
 	require.NoError(t, command.Propose(s.node.Propose).Commit(t.Context(), &command.PutUser{User: alice, Expect: alice.GetGeneration()}))
-	s.Await(204, "DELETE", "/admin/v1/scopes/staff", nil)
 
-	for _, kind := range kinds {
+	s.Await(204, "DELETE", "/admin/v1/scopes/staff", nil) // it leaves its clients, so its name gives nothing back
+	s.Expect(201, "POST", "/admin/v1/scopes?once=staff", object{"name": "staff"})
+	assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/clients/job", nil).Field("scope"), "staff")
+
+	for _, kind := range kinds[:2] {
 		s.Await(204, "DELETE", "/admin/v1/"+kind+"/unused", nil)
 		for name, status := range map[string]int{"staff": 409, "unused": 201} {
 			s.Expect(status, "POST", "/admin/v1/"+kind+"?once="+name, object{"name": name})
@@ -244,7 +247,7 @@ func TestNothingGivesADeletedNameBackAsASideEffect(t *testing.T) {
 	}
 	assert.Equal(t, "bindings", s.Send("POST", wso2Scopes, object{"name": "pay", "bindings": []string{"staff"}}).Field("field"))
 	newSCIMClient(&s.Client, "hr").Expect(409, "POST", "/Groups", scimGroup("staff"))
-	for _, kind := range kinds {
+	for _, kind := range kinds[:2] {
 		s.create(kind, object{"name": "staff"})
 	}
 }
