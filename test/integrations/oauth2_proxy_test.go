@@ -62,7 +62,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		testwait.Within(t, patience, "the proxy asks for a new login", func() bool { return isLoginPage(v.open(t, app)) })
 	})
 	g.check("missing scope explained", func(t *testing.T) {
-		g.runScript("keyraft scope delete groups --yes")
+		g.runScript("keyraft scope delete groups --yes && keyraft client update proxy --scope groups") // a deleted one leaves its clients
 		expectText(t, g.runScript("keyraft client get proxy"), "create the scope groups with the claim groups")
 		expectStatus(t, "alice", 403)
 		g.runScript(`keyraft client update proxy --replace-scope "openid email profile" --yes`)
