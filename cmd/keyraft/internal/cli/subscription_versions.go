@@ -45,7 +45,7 @@ func (x subscriptionChange) warnOfOtherVersions(ctx context.Context) {
 
 	var names []string
 	for _, other := range found.OtherVersions {
-		if string(other.State) == x.stored.State {
+		if other.State == x.stored.State {
 			names = append(names, other.API)
 		}
 	}
