@@ -131,6 +131,9 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 	e.line(0, "api create tools --kind mcp --audience https://mcp.example/mcp")
 	e.line(0, "api create marked --operation GET|/one= --operation GET|/two=")
 	e.line(0, "api create open --audience urn:api:open --subscription open")
+	e.line(0, "api create waiting --succeeds marked --set enabled=false")
+	e.line(0, "subscription create marked --client-id one")
+	e.line(0, "subscription create marked --client-id two")
 	e.line(0, "cross-app-rule update chat --all-users=false --role own")
 	e.line(0, "identity-provider update public --roles-claim roles")
 	e.line(0, "trusted-issuer update east --roles-claim roles")
@@ -146,6 +149,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		"user": "alice", "agent": "Helper", "application key": "own production", "trusted-issuer": "east", "cross-app-rule": "chat",
 		"identity-provider": "public", "service-provider": "urn:wiki", "api tool": "tools", "api mcp-rule": "tools", "api scope": "tools",
 		"kerberos-realm": testpeer.Realm + " --keytab-file " + keytab, "api users-only": "marked", "webhook": "crm", "api open-to": "open",
+		"api leave-out": "waiting",
 	}
 	samples := map[string]string{
 		"grant": "password refresh_token", "grant-type": "password refresh_token", "id-token-claim": "email name", "host": "#.test",
@@ -155,6 +159,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		"client-rule": "#:sub=#", "connection": "client_id=a initial_access_token=b", "kerberos-realm role": "S-1-5-32-1=one S-1-5-32-2=two",
 		"application key set": "pkceMandatory=true pkceSupportPlain=true", "trusted-issuer role": "#=#", "identity-provider role": "#=#",
 		"user-store role": "#=#", "users-only": "GET|/#", "event": "#.*", "allowed-origin": "https://#.example",
+		"leave-out": "client/resident/#",
 	}
 
 	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {

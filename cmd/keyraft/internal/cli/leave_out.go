@@ -30,7 +30,7 @@ func (r resolver) resolveLeftOut(f *pflag.Flag) error {
 		if err != nil {
 			return fmt.Errorf("--%s: %w", f.Name, err)
 		}
-		if problem := r.cmd.Annotations[unmatchedName]; problem != "" {
+		if problem := r.cmd.Annotations[unmatchedName]; problem != "" && !strings.HasPrefix(f.Name, "remove-") {
 			return fmt.Errorf("--%s: %s; nothing was changed", f.Name, problem)
 		}
 		values[i] = prefix + id
