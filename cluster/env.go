@@ -93,6 +93,10 @@ func (e *env) dataFolderError(format string, args ...any) error {
 // haltForStore calls Config.Fatal for a store's error. If a read has met a damaged file, a restart alone
 // cannot help, so the message names the repair.
 func (e *env) haltForStore(err error) {
+	if errors.Is(err, storage.ErrClosed) && e.ctx.Err() != nil { // Kill does not wait for the entry that is being applied
+		return
+	}
+
 	var entry *fsm.EntryError
 	if storage.IsDamaged(err) || logstore.IsDamaged(err) {
 		err = fmt.Errorf("%w; a file is damaged: run 'keyraft operator repair %s' before the start", err, e.cfg.DataDir)
