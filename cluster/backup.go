@@ -39,6 +39,8 @@ type backups struct {
 	reader  *reader
 	batcher *batcher
 
+	installer *installer
+
 	restoring        sync.Mutex
 	installingBackup atomic.Bool // a follower may hold the restored state before this leader does
 }

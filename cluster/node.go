@@ -167,6 +167,7 @@ type Node struct {
 	failover     *failover
 	timekeeper   *timekeeper
 	snapshotter  *snapshotter
+	installer    *installer
 	scrubber     *scrubber
 	backups      *backups
 	gossiper     *gossiper
@@ -226,7 +227,8 @@ func newNode(cfg Config) *Node {
 	n.scrubber = &scrubber{
 		env: e, group: n.group, folder: n.folder, integrity: n.integrity, batcher: n.batcher, snapshotter: n.snapshotter,
 	}
-	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher}
+	n.installer = &installer{env: e, space: n.space, group: n.group}
+	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, installer: n.installer}
 
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
 	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, snapshotter: n.snapshotter}

@@ -78,7 +78,7 @@ type Snapshot struct {
 	Header  Header
 	rows    *storage.Snapshot
 	db      *storage.DB
-	flushed <-chan struct{}
+	flushed <-chan struct{} // nil for a store that the snapshot has opened for itself
 }
 
 // Snapshot captures the state and starts a background flush. takenAt is in Unix milliseconds. It may run
@@ -138,6 +138,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if err := out.writeTrailer(count); err != nil {
 		return out.n, err
 	}
+	if s.flushed == nil {
+		return out.n, nil
+	}
 
 	select {
 	case <-s.flushed:
@@ -150,7 +153,12 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 }
 
 // Release frees the snapshot's resources.
-func (s *Snapshot) Release() { _ = s.rows.Close() }
+func (s *Snapshot) Release() {
+	_ = s.rows.Close()
+	if s.flushed == nil {
+		_ = s.db.CloseDirty() // only read
+	}
+}
 
 func appendRow(dst, key, value []byte) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(key)))

@@ -48,6 +48,7 @@ type Options struct {
 	MemTableBytes int64         // one memtable; at most four are live; 0: 16 MiB
 	Logger        *slog.Logger  // nil: discard
 	ReadOnly      bool          // changes no file, and starts no background work
+	NoCompactions bool          // rewrites no table; only for a store that gets few writes before it is closed
 	CachedTables  []byte        // first key bytes of the rows that Get keeps in memory after their use
 	// OnRead, unless nil, is called with the first key byte of each row that is asked for or scanned, except in a fork. Tests count
 	// reads with it. It must be safe for concurrent use.

@@ -30,6 +30,8 @@ type engine interface {
 	newBatch() engineBatch
 	newSnapshot() rowReader
 	asyncFlush() (<-chan struct{}, error)
+	// checkpoint links the flushed tables into a new store in dir.
+	checkpoint(dir string) error
 	// stats returns the metrics that Pebble keeps itself.
 	stats() Stats
 	estimateBytes(lower, upper []byte) (uint64, error)
@@ -115,6 +117,11 @@ func (e *pebbleEngine) newBatch() engineBatch {
 func (e *pebbleEngine) newSnapshot() rowReader { return pebbleReader{e.db.NewSnapshot()} }
 
 func (e *pebbleEngine) asyncFlush() (<-chan struct{}, error) { return e.db.AsyncFlush() }
+
+func (e *pebbleEngine) checkpoint(dir string) (err error) {
+	defer recoverPanic(&err)
+	return e.db.Checkpoint(dir)
+}
 
 func (e *pebbleEngine) stats() Stats {
 	m := e.db.Metrics()

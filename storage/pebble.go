@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ const (
 	defaultStall         = 10 * time.Second // storage.stall_limit
 	slowDisk             = time.Second      // counted and logged, not yet a fault
 	bitsPerKey           = 10               // bloom filter: about 1 % false positives
+	manifestBytes        = 1 << 20          // from which Pebble may begin a new MANIFEST; each checkpoint copies it
 	retryPause           = 50 * time.Millisecond
 )
 
@@ -140,9 +142,14 @@ func pebbleOptions(o Options, t *faultReporter, c *counters) (*pebble.Options, f
 		MemTableStopWritesThreshold: memTables,
 		DisableWAL:                  true, // the Raft log is the WAL
 		ReadOnly:                    o.ReadOnly,
+		DisableAutomaticCompactions: o.NoCompactions,
+		MaxManifestFileSize:         manifestBytes,
 		FormatMajorVersion:          formatVersion,
 		Logger:                      logger{o.Logger, t},
 		EventListener:               newEventListener(o.Logger, t, c),
+	}
+	if o.NoCompactions {
+		opts.L0StopWritesThreshold = math.MaxInt32 // nothing would end the stall
 	}
 	for i := range opts.Levels {
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(bitsPerKey)

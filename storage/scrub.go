@@ -24,7 +24,7 @@ func IsDamaged(err error) bool {
 // such a store for a new one, and delete the tables.
 func checkNotNew(fs vfs.FS, dir string) error {
 	names, _ := fs.List(dir) // Pebble reports an unreadable folder
-	hasTables := slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".sst") })
+	hasTables := slices.ContainsFunc(names, IsTable)
 	if hasTables && !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "marker.manifest.") }) {
 		return fmt.Errorf("%w: %s has no file marker.manifest.*", ErrDamaged, dir)
 	}

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"io"
-	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -10,10 +9,7 @@ import (
 // OpenUntouched opens the store in dir for reading. It takes no lock, since even that changes a file, so its reads may fail if another
 // process writes to the store.
 func OpenUntouched(dir string) (*DB, error) {
-	if _, err := os.Stat(dir); err != nil {
-		return nil, err
-	}
-	return Open(dir, Options{FS: unlockedFS{vfs.Default}, ReadOnly: true, Fatal: func(error) {}})
+	return OpenCheckpoint(dir, Options{})
 }
 
 type unlockedFS struct{ vfs.FS }
