@@ -174,11 +174,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 
 	for _, n := range c.Nodes[1:] {
 		begun = time.Now()
-		token, err := first.JoinToken(ctx, "voter", "10m")
-		if err != nil {
-			return fmt.Errorf("create a join token: %w", err)
-		}
-		if err := c.LaunchNode(n, "--join", first.Base, "--join-token", token); err != nil {
+		if err := c.LaunchJoining(ctx, n, first); err != nil {
 			return err
 		}
 		if err := c.AwaitNode(ctx, n); err != nil {
@@ -187,6 +183,15 @@ func (c *Cluster) Run(ctx context.Context) error {
 		c.Step(n.Name+" joins with a single-use token, "+n.Base, time.Since(begun))
 	}
 	return c.awaitVoters(ctx, begun)
+}
+
+// LaunchJoining starts a new node that joins through a member, and will vote. It does not wait until the node is ready.
+func (c *Cluster) LaunchJoining(ctx context.Context, n, member *Node) error {
+	token, err := member.JoinToken(ctx, "voter", "10m")
+	if err != nil {
+		return fmt.Errorf("create a join token: %w", err)
+	}
+	return c.LaunchNode(n, "--join", member.Base, "--join-token", token)
 }
 
 func (c *Cluster) resumeNodes(ctx context.Context) error {

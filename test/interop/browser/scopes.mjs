@@ -36,9 +36,8 @@ test('the form of an API asks whether its subscribers get a new scope', async (t
     await ada.field('Scopes').fill(scopes)
     await ada.button('Save')
     await ada.window.getByRole('dialog', { name: 'Who gets the new scopes?' }).waitFor()
-    const saved = answer !== 'Cancel' && ada.window.waitForResponse((r) => /(grant|withhold)_new_scopes/.test(r.url()))
     await ada.confirm(answer)
-    await saved
+    await ada.main.locator('form[aria-busy=true]').waitFor({ state: 'detached' }) // the end of a save renews the fields
     const [{ operations }, subscription] = await Promise.all([admin('GET', '/apis/maps'), admin('GET', `/subscriptions/${id}`)])
     return [operations[0].scopes.toSorted().join(' '), subscription.scopes.toSorted().join(' ')]
   }
