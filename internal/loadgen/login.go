@@ -57,7 +57,7 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 		l.Timeout = 10 * time.Second
 	}
 
-	cookies, _, err := l.signIn(ctx)
+	cookies, _, err := l.SignIn(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sign %s in: %w", l.Username, err)
 	}
@@ -65,7 +65,7 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 	servers := []server{s}
 	basic := base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(l.Client.ID) + ":" + url.QueryEscape(l.Client.Secret)))
 	shared := &loginLoad{
-		authorize: newPage(servers, l.authorizePath(), cookies),
+		authorize: newPage(servers, l.AuthorizeTarget(), cookies),
 		exchange:  newEndpoint(servers, cmp.Or(l.TokenPath, "/oauth2/token"), "Basic "+basic),
 		redirect:  l.Redirect + "?",
 		refresh:   l.Refresh,
@@ -84,7 +84,8 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 	return workers, nil
 }
 
-func (l Login) authorizePath() string {
+// AuthorizeTarget returns the path and query of the request for a code.
+func (l Login) AuthorizeTarget() string {
 	sum := sha256.Sum256([]byte(benchVerifier))
 	return cmp.Or(l.AuthorizePath, "/oauth2/authorize") + "?" + url.Values{
 		"client_id": {l.Client.ID}, "redirect_uri": {l.Redirect}, "response_type": {"code"}, "scope": {l.Scope}, "state": {"bench"},
@@ -99,22 +100,27 @@ var (
 
 // NewCodeForm signs the user in with a new browser, and returns the token request that redeems the code.
 func (l Login) NewCodeForm(ctx context.Context) (url.Values, error) {
-	_, query, err := l.signIn(ctx)
+	_, query, err := l.SignIn(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sign %s in: %w", l.Username, err)
 	}
-	answer, err := url.ParseQuery(query)
+	return l.CodeForm(query), nil
+}
+
+// CodeForm returns the token request that redeems the code in the query of a redirect to the client.
+func (l Login) CodeForm(query string) url.Values {
+	answer, _ := url.ParseQuery(query) // without a code, the request fails
 	form := l.formWithoutCode()
 	form.Set("code", answer.Get("code"))
-	return form, err
+	return form
 }
 
 func (l Login) formWithoutCode() url.Values {
 	return url.Values{"grant_type": {"authorization_code"}, "redirect_uri": {l.Redirect}, "code_verifier": {benchVerifier}}
 }
 
-// signIn submits the login page and returns the session cookies, and the query of the redirect to the client.
-func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
+// SignIn submits the login page and returns the session cookies, and the query of the redirect to the client.
+func (l Login) SignIn(ctx context.Context) (cookies, query string, err error) {
 	jar, err := cookiejar.New(nil)
 	if err != nil {
 		return "", "", err
@@ -127,7 +133,7 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 	}}
 	defer browser.CloseIdleConnections()
 
-	at, err := url.Parse(l.Server + l.authorizePath())
+	at, err := url.Parse(l.Server + l.AuthorizeTarget())
 	if err != nil {
 		return "", "", err
 	}

@@ -32,7 +32,7 @@ func allComparisons() []comparison {
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
 		"introspect_leader", "introspect_follower", "opaque_issue_3voters", fourWritersRow, loneRefreshRow, gatewayStartRow,
-		proxyPlanRow, "tls_kept", "tls_resumed", "tls_full", "tls_full_rsa",
+		verifierStartRow, proxyPlanRow, "tls_kept", "tls_resumed", "tls_full", "tls_full_rsa",
 	}, rowNames(new(testbed).trafficSetups())...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
@@ -50,6 +50,7 @@ func allComparisons() []comparison {
 		out = append(out, comparison{row, row, "resume_ms", "ms"})
 	}
 	out = slices.Concat(out, planComparisons(), usageComparisons(), popularAPIComparisons(), commandComparisons(), scimComparisons())
+	out = append(out, usersComparisons()...)
 	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
@@ -125,6 +126,8 @@ func dataSetOf(row string) string {
 		return "large tenant"
 	case slices.Contains(rowNames(new(testbed).usageSetups()), row):
 		return "usage"
+	case row == usersRefreshRow, row == usersLoginRow:
+		return "users"
 	}
 	return ""
 }
@@ -148,7 +151,7 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 	}
 	switch row {
 	case "delta_100_gateways", "idle_cluster", "failover_writes", "failover_silent", "failover_lan", limitsRow,
-		loneRefreshRow, gatewayStartRow, besideRS256Row,
+		loneRefreshRow, gatewayStartRow, verifierStartRow, besideRS256Row, usersLifeRow, usersSweepRow,
 		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow,
 		applyFirstRow, applyUnchangedRow, applyGrowthRow, importAgainRow, scimMemberRow, scimGrowthRow, scimGroupRow:
 		// Too little happens in a turn.

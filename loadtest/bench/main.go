@@ -35,6 +35,7 @@ type options struct {
 	turn         time.Duration // how long one build is measured before the other
 	connections  int
 	applications int // of the large tenant
+	users        int // of the benchmarks users_*
 	only         *regexp.Regexp
 	small        bool
 	peers        string // some or all
@@ -57,6 +58,7 @@ func run() int {
 	flag.DurationVar(&o.warmup, "warmup", 300*time.Millisecond, "duration of the unmeasured warm-up before each benchmark")
 	flag.IntVar(&o.connections, "connections", 64, "default number of connections")
 	flag.IntVar(&o.applications, "applications", 5000, "size of the tenant in the benchmarks large_tenant_*")
+	flag.IntVar(&o.users, "users", 200_000, "number of signed-in users in the benchmarks users_*")
 	flag.StringVar(&only, "only", "", "regular expression: compare only the matching figures")
 	flag.BoolVar(&o.small, "small", false, "smoke test with short warm-ups and small data sets; the results are not meaningful")
 	flag.StringVar(&o.peers, "peers", "all", "with -page: the other servers to measure, all or some (all but Keycloak, which takes minutes)")
@@ -104,7 +106,7 @@ func (o options) neededPrograms() []string {
 
 func (o options) isValid() bool {
 	validTimes := min(o.long, o.turn) >= 50*time.Millisecond && o.warmup >= 0
-	validCounts := o.rounds >= 1 && o.connections >= 1 && o.applications >= 1
+	validCounts := o.rounds >= 1 && o.connections >= 1 && o.applications >= 1 && o.users >= 100*o.connections
 	return validTimes && validCounts && (o.peers == "some" || o.peers == "all")
 }
 

@@ -107,5 +107,6 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.popularAPISetups(),
 		s.commandSetups(),
 		s.scimSetups(),
+		s.usersSetups(),
 	)
 }

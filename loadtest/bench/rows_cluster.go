@@ -33,6 +33,7 @@ func (s *testbed) clusterSetups() []rowSetup {
 		})},
 		{loneRefreshRow, t.prepareLoneRefresh},
 		{gatewayStartRow, s.prepareGatewayStart},
+		{verifierStartRow, s.prepareVerifierStart},
 		{"write_single_p50", s.prepareSingle},
 		{"write_single_p50_3voters", three(func(ctx context.Context) (loadgen.Metrics, error) {
 			return t.measureLoad(ctx, load{client: t.opaque, mix: issue, connections: 1}, atLeader)

@@ -7,14 +7,27 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// gatewayStartRow measures what a node spends on the snapshot for a gateway, just after another one has started.
-const gatewayStartRow = "gateway_start_200000"
+// These rows measure what a node spends on all revocations for a gateway or a verifier, just after another one has started.
+const (
+	gatewayStartRow  = "gateway_start_200000"
+	verifierStartRow = "verifier_start_200000"
+)
 
 func (s *testbed) prepareGatewayStart(ctx context.Context) (runner, error) {
+	return s.prepareDownload(ctx, (*runningServer).downloadRevocations)
+}
+
+func (s *testbed) prepareVerifierStart(ctx context.Context) (runner, error) {
+	return s.prepareDownload(ctx, (*runningServer).downloadFeed)
+}
+
+func (s *testbed) prepareDownload(ctx context.Context, fetch func(*runningServer, context.Context, string) error) (runner, error) {
 	v, err := s.startNode(ctx, "keyraft-snapshot")
 	if err != nil {
 		return nil, err
@@ -29,7 +42,7 @@ func (s *testbed) prepareGatewayStart(ctx context.Context) (runner, error) {
 	}
 	gateway, err := v.api.RegisterGateway(ctx, "bench")
 	return func(ctx context.Context) (loadgen.Metrics, error) {
-		download := func() error { return v.downloadRevocations(ctx, gateway.Credential) }
+		download := func() error { return fetch(v, ctx, gateway.Credential) }
 		if err := download(); err != nil {
 			return nil, err
 		}
@@ -57,4 +70,20 @@ func (v *runningServer) downloadRevocations(ctx context.Context, credential stri
 		err = fmt.Errorf("the snapshot: status %d", resp.StatusCode)
 	}
 	return errors.Join(err, resp.Body.Close())
+}
+
+// downloadFeed reads the feed as a new verifier does, until it has the issuers, which come with the last page.
+func (v *runningServer) downloadFeed(ctx context.Context, credential string) error {
+	follower := proc.API{Base: v.ready.URL, Token: credential, HTTP: v.api.HTTP}
+	query := url.Values{"instance": {"bench"}, "process": {rand.Text()}, "kinds": {"root"}, "bound_ms": {"30000"}}
+	for {
+		var page struct {
+			Cursor  string
+			Issuers map[string]any
+		}
+		if err := follower.Call(ctx, http.MethodGet, "/gateway/v1/feed?"+query.Encode(), nil, &page); err != nil || page.Issuers != nil {
+			return err
+		}
+		query.Set("cursor", page.Cursor)
+	}
 }
