@@ -174,6 +174,7 @@ type Request struct {
 	Scope       string
 	Form        Form
 	Proof       string // value of the DPoP header, if any
+	Caller      Caller // nil: it always waits for the answer
 }
 
 // Response is a successful token response. The caller owns the Token buffer and may reuse it. Scope shares

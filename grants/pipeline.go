@@ -56,6 +56,7 @@ type tokenRequest struct {
 	arrivedAt       int64                 // Unix milliseconds of a refresh; slow writes do not shorten its grace period
 	rotatedTo       uint64                // number of the refresh token that this request has created; 0: none
 	clientKeys      []byte                // key set of the client, for encrypting its ID token
+	sender          Caller                // see checkCaller
 }
 
 // New validates the configuration and returns a Pipeline.
@@ -90,6 +91,7 @@ func (p *Pipeline) Token(ctx context.Context, v *state.View, req *Request, out *
 	grant, err := p.findGrant(req.GrantType)
 	if err == nil {
 		x := p.pool.Get().(*tokenRequest)
+		x.sender = req.Caller
 		err = p.serve(ctx, v, grant, req, x, out)
 		if err == nil && grant.Type() == oauth.GrantRefreshToken && len(out.Refresh) == 0 {
 			// The client keeps its token (RFC 6749 §6), but some libraries forget one that is not sent again.

@@ -125,6 +125,9 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 		return nil
 	}
 
+	if err := x.checkCaller(); err != nil {
+		return err
+	}
 	result, err := p.cfg.Propose(ctx, c)
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown) && c.ValueKind != "":
@@ -156,6 +159,9 @@ func (p *Pipeline) refuseUsedValue(ctx context.Context, x *tokenRequest) error {
 		return redeemError(command.AlreadyUsed)
 	}
 
+	if err := x.checkCaller(); err != nil {
+		return err
+	}
 	c := x.newRedeem()
 	c.RevokeOnReuse = true
 	result, err := p.cfg.Propose(ctx, c)

@@ -109,7 +109,7 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 	if x.in.inOutage {
 		return errRefresh.Because("the refresh token was reused after its rotation")
 	}
-	if err := p.reportReuse(ctx, r); err != nil {
+	if err := p.reportReuse(ctx, x); err != nil {
 		return err
 	}
 	return r.findCurrent(v)
@@ -117,7 +117,12 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 
 // reportReuse revokes the family of a replaced token and returns invalid_grant. It returns nil instead if, by the
 // cluster's clock, the previous token's grace period has not ended yet.
-func (p *Pipeline) reportReuse(ctx context.Context, r *rotation) error {
+func (p *Pipeline) reportReuse(ctx context.Context, x *tokenRequest) error {
+	if err := x.checkCaller(); err != nil {
+		return err
+	}
+
+	r := x.out.Rotated
 	result, err := p.cfg.Propose(audit.WithGrant(ctx, r.family.GetAuthorization()), &command.RotateRefresh{
 		Tenant: r.tenant(), Family: r.family.GetId(), Presented: r.hash[:], Next: r.hash[:], ExpiresAt: r.family.GetExpiresAt(),
 	})
@@ -249,6 +254,10 @@ func (p *Pipeline) isUnanswered(f *state.RefreshFamily) bool {
 // over, so the write usually follows the response. It must be the request's last step: if the write may succeed, so
 // must the request.
 func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number uint64) error {
+	if err := x.checkCaller(); err != nil {
+		return err
+	}
+
 	r, grace := x.out.Rotated, refreshGrace(x.in.Tenant, x.in.Client)
 	c := &command.ConfirmRefresh{Tenant: r.tenant(), Family: r.family.GetId(), Number: number}
 	switch {
@@ -266,7 +275,7 @@ func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number 
 	case err != nil || result.Reject != command.AlreadyUsed:
 		return refreshError(result, err)
 	case grace == 0: // only one request may get the token
-		return p.reportReuse(ctx, r)
+		return p.reportReuse(ctx, x)
 	}
 	return nil
 }

@@ -29,6 +29,12 @@ type tokenWork struct {
 	body   []byte
 }
 
+// sender is the caller of a request, as the pipeline sees it.
+type sender struct{ request *fasthttp.RequestCtx }
+
+// HasGivenUp reports whether the caller has hung up after a long wait.
+func (s sender) HasGivenUp() bool { return httpapi.HasGivenUp(s.request) }
+
 func newToken(p *grants.Pipeline, proofs *tokens.DPoPVerifier) *token {
 	t := &token{pipeline: p, proofs: proofs}
 	t.pool = &sync.Pool{New: func() any { return new(tokenWork) }}
@@ -49,6 +55,7 @@ func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		Scope:       w.form.Get("scope"),
 		Form:        &w.form,
 		Proof:       httpapi.DPoP(c),
+		Caller:      sender{c},
 	}
 	if w.req.GrantType != string(oauth.GrantSAML2Bearer) {
 		if err := httpapi.RefuseLargeBody(c); err != nil {
