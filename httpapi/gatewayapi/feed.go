@@ -60,20 +60,12 @@ func parseFeedCursor(text string) (cursor feedCursor, err error) {
 }
 
 type feedPage struct {
-	Cursor      string           `json:"cursor"`
-	Revocations []feedRevocation `json:"revocations"`
-	Issuers     json.RawMessage  `json:"issuers,omitempty"`
-	MinExp      int64            `json:"min_exp,omitempty"`
-	FreshMS     *int64           `json:"fresh_ms,omitempty"`
-}
+	Cursor  string          `json:"cursor"`
+	Issuers json.RawMessage `json:"issuers,omitempty"`
+	MinExp  int64           `json:"min_exp,omitempty"`
+	FreshMS *int64          `json:"fresh_ms,omitempty"`
 
-type feedRevocation struct {
-	Seq          uint64 `json:"seq"`
-	Tenant       string `json:"tenant"`
-	Kind         string `json:"kind"`
-	Target       string `json:"target"`
-	IssuedBefore int64  `json:"issued_before,omitempty"`
-	ExpiresAt    int64  `json:"expires_at,omitempty"`
+	revocations []byte // a JSON array, which the encoder would check again for each follower
 }
 
 type feedIssuer struct {
@@ -180,7 +172,16 @@ func (a *api) handleFeed(c *fasthttp.RequestCtx, _ *state.View) error {
 		return err
 	}
 	page.Cursor = base64.RawURLEncoding.EncodeToString(raw)
-	return httpapi.WriteJSON(c, fasthttp.StatusOK, page)
+	if err := httpapi.WriteJSON(c, fasthttp.StatusOK, page); err != nil {
+		return err
+	}
+
+	body := c.Response.SwapBody(nil)
+	c.Response.AppendBody(body[:len(body)-1])
+	c.Response.AppendBodyString(`,"revocations":`)
+	c.Response.AppendBody(page.revocations)
+	c.Response.AppendBodyString("}")
+	return nil
 }
 
 // awaitFeed records the follower and its confirmation, and returns the state from which to answer. It clears a
@@ -223,8 +224,9 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 		*cursor = feedCursor{}
 	}
 
-	page := &feedPage{Revocations: []feedRevocation{}}
-	errPage := a.fillPage(page, log, who, cursor)
+	page := &feedPage{}
+	var errPage error
+	page.revocations, errPage = a.nextRevocations(log, who, cursor)
 	hash, errHash := a.hashAt(v, log.SpanAt, who, v.Head())
 	if errPage != nil || log.Epoch != v.Epoch() {
 		return nil, a.outdatedError(ctx)
@@ -253,30 +255,6 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 	page.MinExp = minExp
 	cursor.MinExp = max(minExp, cursor.MinExp)
 	return page, nil
-}
-
-// fillPage adds the next revocations of the cluster's own tokens, and sets the cursor's After and Whole.
-func (a *api) fillPage(page *feedPage, log *state.Log, who *caller, cursor *feedCursor) error {
-	const worstEscape = len(`\u0000`)
-	after, size := cursor.After, 0
-	cursor.After = log.Head
-	cursor.Whole = true
-	return log.EachAfter(after, func(e *state.Event) bool {
-		if e.GetIssuer() != "" || !who.servesTenant(e.GetTenant()) || !wire.HasKind(revocationKinds, e.GetKind()) {
-			return true
-		}
-		if len(page.Revocations) == a.PageItems || size > a.PageBytes {
-			cursor.After = e.GetSeq() - 1
-			cursor.Whole = false
-			return false
-		}
-		page.Revocations = append(page.Revocations, feedRevocation{
-			Seq: e.GetSeq(), Tenant: e.GetTenant(), Kind: e.GetKind(), Target: e.GetTarget(), ExpiresAt: e.GetExpiresAt(),
-			IssuedBefore: e.GetIssuedBefore(),
-		})
-		size += 160 + len(e.GetTenant()) + worstEscape*len(e.GetTarget())
-		return true
-	})
 }
 
 // encodeFeedIssuers returns a digest, followed by the JSON of the issuers whose tokens the follower may accept.

@@ -241,3 +241,33 @@ func TestSnapshotAsJSONIsAPollResponse(t *testing.T) {
 	assert.Len(t, d.Items, 100)
 	n.pollHead(credential, "hash="+d.Hash)
 }
+
+func TestFollowersThatShareFullPagesMissNoRevocation(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.PageItems = 2 }})
+		n.mustCreateTenant("acme")
+		own, other := n.newFollower(), n.newFollower()
+		other.credential = n.mustCreateGateway("g2", "acme")
+		start := func(f follower) (targets []string) {
+			f.query.Del("cursor")
+			for page := (feedPage{}); page.Issuers == nil; targets = append(targets, page.targets()...) {
+				page = f.next()
+			}
+			return targets
+		}
+
+		backup := n.Backup(t)
+		for _, id := range []string{"a", "b", "c"} {
+			n.mustRevokeClient("default", id)
+			n.mustRevokeClient("acme", "acme-"+id)
+		}
+		assert.Equal(t, []string{"a", "b", "c"}, start(own))
+		n.mustRevokeClient("default", "d")
+		assert.Equal(t, []string{"a", "b", "c", "d"}, start(own))
+		assert.Equal(t, []string{"acme-a", "acme-b", "acme-c"}, start(other))
+
+		n.Restore(t, backup)
+		assert.Subset(t, start(own), []string{"a", "b", "c", "d"})
+	})
+}

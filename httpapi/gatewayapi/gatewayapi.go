@@ -103,6 +103,7 @@ type api struct {
 	deltas *deltaCache
 
 	snapshots snapshotCache
+	feedPages snapshotCache
 }
 
 // Routes validates d and returns the routes of the gateway API. Each handler checks for itself that the

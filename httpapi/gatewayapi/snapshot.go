@@ -55,7 +55,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 		return oauth.TemporarilyUnavailable.With("the state was just replaced, or this node is shutting down; try again").WithRetryAfter(1)
 	}
 
-	key := snapshotKey{string(gw.credential), gw.gateway, owner, extraKinds, log.Epoch}
+	key := snapshotKey{string(gw.credential), gw.gateway, owner, extraKinds, log.Epoch, 0}
 	snapshot := &encodedSnapshot{head: log.Head, clock: log.Clock}
 	if kept := a.snapshots.find(key); kept != nil && !asJSON && kept.canServe(c, log) {
 		snapshot = kept

@@ -21,9 +21,10 @@ const (
 type snapshotKey struct {
 	credential, gateway, tenants, kinds string
 	epoch                               uint64
+	after                               uint64 // for a page of the feed: the last event before it
 }
 
-// encodedSnapshot is a compressed snapshot. It is immutable once it is kept.
+// encodedSnapshot is a compressed snapshot, or a page of the feed that ends with the event head. It is immutable once it is kept.
 type encodedSnapshot struct {
 	head       uint64
 	clock      int64 // cluster time in milliseconds
@@ -48,7 +49,7 @@ func (s *encodedSnapshot) canServe(c *fasthttp.RequestCtx, log *state.Log) bool 
 	return s.head == log.Head || takesOlder && canCatchUp
 }
 
-// snapshotCache briefly keeps the last snapshot of each credential. It is safe for concurrent use.
+// snapshotCache briefly keeps the last snapshot of each credential, or the feed's pages. It is safe for concurrent use.
 type snapshotCache struct {
 	mu    sync.Mutex
 	bytes int
