@@ -29,6 +29,7 @@ var allScripts = []script{
 	{"client-credentials-jwt", "DURATION=6s RATE=100 VUS=10"},
 	{"client-credentials-opaque", "DURATION=6s RATE=50 VUS=10"},
 	{"login", "DURATION=6s RATE=4 VUS=10 USERS=4"},
+	{"refresh", "DURATION=6s RATE=50 VUS=4 USERS=4 LOGINS=80"},
 	{"introspection", "DURATION=6s RATE=100 VUS=10 TOKENS=5"},
 	{"gateways", "DURATION=6s RATE=3 VUS=5 GATEWAYS=30 WAIT=5s"},
 	{"mixed-day", "DURATION=12s RATE=60 VUS=5 GATEWAYS=5 TOKENS=5"},

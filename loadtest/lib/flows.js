@@ -77,34 +77,63 @@ export function revokeOne(data) {
 // REFRESHES times. Each request goes to a different node.
 const refreshes = number('REFRESHES', 1, 0, 1000);
 export function signIn(data) {
+  forgetCookies();
+  let got = logIn(data, any(data.users));
+  for (let i = 0; got && i < refreshes; i++) got = refresh(data, got);
+}
+
+function forgetCookies() {
   for (const at of nodes) http.cookieJar().clear(at);
-  const who = any(data.users);
+}
+
+// logIn asks for a code, and returns the tokens for it, or null. If who is null, the browser must have a session.
+function logIn(data, who) {
   const verifier = Array.from({ length: 64 }, () => 'abcdefghijklmnopqrstuvwxyz0123456789'[Math.floor(Math.random() * 36)]).join('');
   const state = `${exec.vu.idInTest}-${exec.vu.iterationInScenario}`;
   const query = Object.entries({
     client_id: data.web.id, redirect_uri: redirectURI, response_type: 'code', scope: 'openid offline_access', state, nonce: state,
     code_challenge: crypto.sha256(verifier, 'base64rawurl'), code_challenge_method: 'S256',
   }).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join('&');
-  const page = asBrowser('authorize', 'GET', node(), `/oauth2/authorize?${query}`);
-  if (!page.ok) return;
-  const flow = (/name="flow" value="([^"]+)"/.exec(page.res.body) || [])[1];
-  if (!check(flow, { 'somebody unknown is asked to sign in': (f) => f !== undefined })) return;
-  const answer = asBrowser('login', 'POST', node(), '/login', { flow, username: who.username, password: who.password });
-  if (answer.status !== 303 && !answer.ok) return;
+  let answer = asBrowser('authorize', 'GET', node(), `/oauth2/authorize?${query}`);
+  if (who) {
+    if (!answer.ok) return null;
+    const flow = (/name="flow" value="([^"]+)"/.exec(answer.res.body) || [])[1];
+    if (!check(flow, { 'somebody unknown is asked to sign in': (f) => f !== undefined })) return null;
+    answer = asBrowser('login', 'POST', node(), '/login', { flow, username: who.username, password: who.password });
+  }
+  if (answer.status !== 303 && !answer.ok) return null;
+
   const to = answer.res.headers.Location || '';
   const param = (name) => decodeURIComponent((new RegExp(`[?&]${name}=([^&]*)`).exec(to) || [])[1] || '');
-  if (!check(to, { 'the right password leads back with a code and the state': () => to.startsWith(redirectURI) && param('code') !== '' && param('state') === state })) return;
-  let got = tokens('code', node(), data.web, { grant_type: 'authorization_code', code: param('code'), redirect_uri: redirectURI, code_verifier: verifier });
-  if (!got) return;
-  const first = claims(got.id_token);
-  check(first, { 'the ID token is for this client and this request': (c) => c.aud === data.web.id && c.nonce === state });
-  for (let i = 0; i < refreshes; i++) {
-    const next = tokens('refresh', node(), data.web, { grant_type: 'refresh_token', refresh_token: got.refresh_token });
-    if (!next) return;
-    const before = got.refresh_token;
-    check(next, { 'a refresh token gives the next one, of the same user': (n) => n.refresh_token !== before && claims(n.id_token).sub === first.sub });
-    got = next;
+  if (!check(to, { 'a password or a session leads back with a code and the state': () => to.startsWith(redirectURI) && param('code') !== '' && param('state') === state })) return null;
+  const got = tokens('code', node(), data.web, { grant_type: 'authorization_code', code: param('code'), redirect_uri: redirectURI, code_verifier: verifier });
+  if (!got) return null;
+  const id = claims(got.id_token);
+  check(id, { 'the ID token is for this client and this request': (c) => c.aud === data.web.id && c.nonce === state });
+  return { token: got.refresh_token, subject: id.sub };
+}
+
+// refresh returns the login with its next refresh token, or null.
+function refresh(data, { token, subject }) {
+  const next = tokens('refresh', node(), data.web, { grant_type: 'refresh_token', refresh_token: token });
+  if (!next) return null;
+  check(next, { 'a refresh token gives the next one, of the same user': (n) => n.refresh_token !== token && claims(n.id_token).sub === subject });
+  return { token: next.refresh_token, subject };
+}
+
+// fillOrRefresh adds a login until this virtual user holds its share, and from then on refreshes a random one. Hashing a password
+// is slow, so perSession logins share a session. The script must keep cookies between iterations.
+const held = [];
+export function fillOrRefresh(data, share, perSession) {
+  if (held.length >= share) {
+    const at = Math.floor(Math.random() * held.length);
+    held[at] = refresh(data, held[at]) || held[at];
+    return;
   }
+  const isNewSession = held.length % perSession === 0;
+  if (isNewSession) forgetCookies();
+  const got = logIn(data, isNewSession ? any(data.users) : null);
+  if (got) held.push(got);
 }
 
 // --- Gateways ---------------------------------------------------------------
