@@ -37,7 +37,8 @@ func TestPublicNamesStay(t *testing.T) {
 	current := slices.Concat(listCommandNames(), listSettingNames(), listMetricNames(t), listAPINames(t), listWireNames())
 	listed := strings.Split(strings.TrimSpace(readRepositoryFile(t, publicNamesFile)), "\n")
 
-	assert.Empty(t, findUnannounced(listed, current, readRepositoryFile(t, repositoryRoot+"CHANGELOG.md")),
+	working := slices.Concat(current, listInheritedFlags())
+	assert.Empty(t, findUnannounced(listed, working, readRepositoryFile(t, repositoryRoot+"CHANGELOG.md")),
 		"these names are gone; bring them back, or give each in backticks under %q in CHANGELOG.md, with its upgrade step", removedHeading)
 
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(listed, current))))
@@ -116,12 +117,25 @@ func listCommandNames() (names []string) {
 		for _, alias := range cmd.Aliases {
 			names = append(names, "command "+cmd.Parent().CommandPath()+" "+alias)
 		}
-		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			names = append(names, name+" --"+f.Name)
-			if f.Shorthand != "" {
-				names = append(names, name+" -"+f.Shorthand)
-			}
-		})
+		names = append(names, listFlagNames(cmd, cmd.LocalFlags())...)
+	})
+	return names
+}
+
+// listInheritedFlags returns each command's global flags, which can stand in for one that it had itself.
+func listInheritedFlags() (names []string) {
+	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {
+		names = append(names, listFlagNames(cmd, cmd.InheritedFlags())...)
+	})
+	return names
+}
+
+func listFlagNames(cmd *cobra.Command, flags *pflag.FlagSet) (names []string) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		names = append(names, "command "+cmd.CommandPath()+" --"+f.Name)
+		if f.Shorthand != "" {
+			names = append(names, "command "+cmd.CommandPath()+" -"+f.Shorthand)
+		}
 	})
 	return names
 }
