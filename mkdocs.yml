@@ -205,6 +205,7 @@ nav:
           - operate/runbooks/KeyraftClockWrong.md
           - operate/runbooks/KeyraftUnreadableRow.md
           - operate/runbooks/KeyraftDamageRepaired.md
+          - operate/runbooks/KeyraftDataNotCompared.md
           - operate/runbooks/KeyraftDataSetAside.md
           - operate/runbooks/KeyraftDiskFull.md
           - operate/runbooks/KeyraftDiskReserve.md
@@ -225,6 +226,8 @@ nav:
           - operate/runbooks/KeyraftNodeDown.md
           - operate/runbooks/KeyraftNodeNotReady.md
           - operate/runbooks/KeyraftOutageMode.md
+          - operate/runbooks/KeyraftProviderFailing.md
+          - operate/runbooks/KeyraftRefreshesFail.md
           - operate/runbooks/KeyraftRestarts.md
           - operate/runbooks/KeyraftSignerDown.md
           - operate/runbooks/KeyraftSigningKeyOverdue.md

@@ -16,10 +16,12 @@ import (
 )
 
 // The hash chain covers what a node has written, but not what its store holds now. So the nodes also compare
-// a checksum of all rows, once in each digestPeriod of cluster time (ADR 17).
+// a checksum of all rows, once in each digestPeriod of cluster time, or less often if the state is large (ADR 17).
 const (
 	digestPeriod = time.Hour
-	keptDigests  = 8
+	// maxDigestPeriods is the most periods from one checksum to the next. It is a power of two.
+	maxDigestPeriods = 16
+	keptDigests      = 8
 	// topicDigest is the query with which a node asks for another node's checksum at an index.
 	topicDigest = "digest"
 )
@@ -29,9 +31,22 @@ const (
 type digests struct {
 	captured  atomic.Pointer[fsm.Snapshot] // waits for digestLoop
 	confirmed atomic.Uint64
+	dueSince  atomic.Int64 // when the first checksum since the last confirmed one was due, as time since the start; 0: none
 
 	mu     sync.Mutex
 	recent []chainPoint // oldest first
+}
+
+// planDigest returns how many periods lie between the checksums of a store of that size, and how many times faster than the scrub
+// a node must read. The reading then fills at most a quarter of the time. Nodes whose stores differ in size still meet, since the
+// periods are a power of two.
+func planDigest(diskBytes uint64) (periods int64, speedup int) {
+	const readings = 3 // the tables, and then their rows, which are about twice as large
+	needed := 4 * time.Duration(readings*diskBytes/scrubRate) * time.Second
+	for periods = 1; periods < maxDigestPeriods && time.Duration(periods)*digestPeriod < needed; {
+		periods *= 2
+	}
+	return periods, int(needed/(time.Duration(periods)*digestPeriod+1)) + 1
 }
 
 // captureState keeps the state for a checksum if the entry that was just applied began a new period. All
@@ -43,7 +58,15 @@ func (sc *scrubber) captureState(clockBefore int64) {
 	if period == 0 || v.Clock()/period == clockBefore/period {
 		return
 	}
-	if sc.progress.sinceStart() < min(scrubDelay, sc.cfg.ScrubEvery) || sc.digests.captured.Load() != nil || len(sc.group.memberIDs()) < 2 {
+	if sc.progress.sinceStart() < min(scrubDelay, sc.cfg.ScrubEvery) || len(sc.group.memberIDs()) < 2 {
+		return
+	}
+	if periods, _ := planDigest(sc.fsm.Stats().DiskBytes); v.Clock()/period/periods == clockBefore/period/periods {
+		return
+	}
+
+	sc.digests.dueSince.CompareAndSwap(0, int64(sc.progress.sinceStart()))
+	if sc.digests.captured.Load() != nil {
 		return
 	}
 	if s, err := sc.fsm.Snapshot(0); err == nil { // a failed store stops the node by itself
@@ -59,22 +82,26 @@ func (sc *scrubber) digestLoop(ctx context.Context) {
 			open = nil
 		}
 		if s := sc.digests.captured.Load(); s != nil {
+			_, speedup := planDigest(sc.fsm.Stats().DiskBytes)
+			slow := newPacer(ctx)
+			pace := func(bytes int) { slow(bytes / speedup) }
+
 			// The checksum reads all rows. A damaged block would stop the node there, but the scrub lets it rejoin.
-			if err := sc.fsm.Scrub(ctx, newPacer(ctx)); errors.Is(err, storage.ErrDamaged) {
+			if err := sc.fsm.Scrub(ctx, pace); errors.Is(err, storage.ErrDamaged) {
 				sc.stopForDamage(ctx, err)
 				return
 			}
-			open = sc.digests.compute(ctx, s)
+			open = sc.digests.compute(s, pacedWriter{ctx.Err, pace})
 			sc.digests.captured.Store(nil)
 		}
 	}
 }
 
 // compute hashes all rows of s at a limited rate, and releases s. It returns nil if it was interrupted.
-func (d *digests) compute(ctx context.Context, s *fsm.Snapshot) *chainPoint {
+func (d *digests) compute(s *fsm.Snapshot, paced io.Writer) *chainPoint {
 	defer s.Release()
 	sum := sha256.New()
-	if _, err := s.WriteTo(io.MultiWriter(sum, newPacedWriter(ctx))); err != nil {
+	if _, err := s.WriteTo(io.MultiWriter(sum, paced)); err != nil {
 		return nil
 	}
 	point := chainPoint{Epoch: s.Header.Epoch, Index: s.Header.Index, Chain: [32]byte(sum.Sum(nil))}
@@ -98,6 +125,7 @@ func (sc *scrubber) compareDigest(ctx context.Context, ownPoint chainPoint) bool
 			continue
 		case point == ownPoint:
 			sc.digests.confirmed.Add(1)
+			sc.digests.dueSince.Store(0)
 		default:
 			_ = sc.integrity.stopToRejoin("the checksum of its rows at index %d differs from the checksum of %d of the %d voters", ownPoint.Index, count, len(voters))
 		}
@@ -107,6 +135,15 @@ func (sc *scrubber) compareDigest(ctx context.Context, ownPoint chainPoint) bool
 		sc.log.Error("the rows of the nodes differ, and no majority of the voters agrees on one version; start the missing voters, and compare 'keyraft operator checksum' on all nodes", "index", ownPoint.Index)
 	}
 	return false
+}
+
+// comparisonDelay returns for how long this node has waited for a majority of the voters to confirm its rows.
+func (sc *scrubber) comparisonDelay() time.Duration {
+	since := time.Duration(sc.digests.dueSince.Load())
+	if since == 0 || len(sc.group.memberIDs()) < 2 {
+		return 0
+	}
+	return sc.progress.sinceStart() - since
 }
 
 // answerDigest returns this node's checksum at the index of the caller's checksum.

@@ -311,6 +311,8 @@ func (sc *scrubber) scrubReadings() []reading {
 		counterReading("keyraft_scrub_repairs_total", "Damaged or deleted files that this node has replaced while it ran.", sc.repairs.Load()),
 		counterReading("keyraft_unreadable_rows_total", "Reads that have met a row which does not decode, or has an unknown field.",
 			sc.fsm.View().UnreadableRows()),
+		gaugeReading("keyraft_scrub_comparison_delay_seconds", "Time since a comparison of all rows became due that no majority has confirmed.",
+			sc.comparisonDelay().Seconds()),
 		counterReading("keyraft_scrub_comparisons_total", "Times that a majority of the voters has confirmed the checksum of this node's whole state.", sc.digests.confirmed.Load()),
 	}
 }

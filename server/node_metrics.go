@@ -19,7 +19,7 @@ func (s *Server) registerMetrics() {
 		process.NewBuildInfo(s.cfg.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		process.CertificateMetrics{"node": s.node.CertificateExpires, "api": process.ListenerExpires(s.tls)},
 		tlsMetrics{s.tickets, s.certFiles},
-		mailMetrics{svc.Mail}, webhookMetrics{svc.webhooks},
+		mailMetrics{svc.Mail}, webhookMetrics{svc.webhooks}, providerMetrics{svc},
 		prometheus.NewCounterFunc(
 			prometheus.CounterOpts{Name: "keyraft_tokens_reused_total", Help: "Token requests that got an earlier token instead of a new one."},
 			func() float64 { return float64(svc.Pipeline.ReusedTokens()) }),

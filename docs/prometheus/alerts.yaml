@@ -107,6 +107,31 @@ groups:
           description: "The 99th percentile of token request latency is {{ $value | humanizeDuration }}."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftTokensSlow.md
 
+      - alert: KeyraftRefreshesFail
+        # Some always fail, since tokens expire and users sign out. The second condition keeps a quiet cluster from firing.
+        expr: |
+          sum by (cluster, job) (rate(keyraft_token_requests_total{grant="refresh_token", result!="ok"}[5m]))
+              / sum by (cluster, job) (rate(keyraft_token_requests_total{grant="refresh_token"}[5m])) > 0.25
+            and sum by (cluster, job) (increase(keyraft_token_requests_total{grant="refresh_token", result!="ok"}[5m])) > 30
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Many refreshes fail in Keyraft cluster {{ $labels.cluster }}"
+          description: "{{ $value | humanizePercentage }} of the refreshes fail, so users are signed out or must wait."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftRefreshesFail.md
+
+      - alert: KeyraftProviderFailing
+        expr: |
+          sum by (cluster, job, tenant, provider) (rate(keyraft_provider_logins_total{result="failed"}[10m]))
+              / sum by (cluster, job, tenant, provider) (rate(keyraft_provider_logins_total[10m])) > 0.25
+            and sum by (cluster, job, tenant, provider) (increase(keyraft_provider_logins_total{result="failed"}[10m])) > 5
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Logins at the identity provider {{ $labels.tenant }}/{{ $labels.provider }} are failing"
+          description: "{{ $value | humanizePercentage }} of its logins fail, because it is out of reach or its answers are not accepted."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftProviderFailing.md
+
       - alert: KeyraftWritesGivenUp
         expr: sum by (cluster, job, outcome) (rate(keyraft_writes_given_up_total[5m])) > 0
         for: 5m
@@ -248,6 +273,15 @@ groups:
           summary: "Keyraft node {{ $labels.instance }} has replaced a damaged or deleted file"
           description: "The node works, but its disk may be failing, or something deletes files in its data folder."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDamageRepaired.md
+
+      - alert: KeyraftDataNotCompared
+        # The largest clusters compare every 16 hours, so this allows one comparison to be missed.
+        expr: keyraft_scrub_comparison_delay_seconds > 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyraft node {{ $labels.instance }} has not compared its data with the voters"
+          description: "A comparison has been due for {{ $value | humanizeDuration }}, so a row that differs would go unnoticed."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDataNotCompared.md
 
       - alert: KeyraftSnapshotsFail
         # A snapshot is due at raft.snapshot_log (64 MiB) or half the state size. The threshold is four times as high.

@@ -440,6 +440,46 @@ tests:
           - {labels: '{alertname="KeyraftGatewayRefusing", instance="closed"}', value: 1}
           - {labels: '{alertname="KeyraftGatewayFailsOpen", instance="open"}', value: 1}
 
+  - name: refreshes fail in one cluster, and only a few in the others
+    interval: 15s
+    input_series:
+      - {series: 'keyraft_token_requests_total{job="keyraft", cluster="down", instance="a", grant="refresh_token", result="ok"}', values: '0+100x8 800x71'}
+      - {series: 'keyraft_token_requests_total{job="keyraft", cluster="down", instance="a", grant="refresh_token", result="invalid_grant"}', values: '0x8 0+100x71'}
+      - {series: 'keyraft_token_requests_total{job="keyraft", cluster="usual", instance="b", grant="refresh_token", result="ok"}', values: '0+100x80'}
+      - {series: 'keyraft_token_requests_total{job="keyraft", cluster="usual", instance="b", grant="refresh_token", result="invalid_grant"}', values: '0+10x80'}
+      - {series: 'keyraft_token_requests_total{job="keyraft", cluster="quiet", instance="c", grant="refresh_token", result="invalid_grant"}', values: '0+1x80'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="KeyraftRefreshesFail", cluster="down"}', value: 1}
+
+  - name: one provider fails, and others only now and then
+    interval: 15s
+    input_series:
+      - {series: 'keyraft_provider_logins_total{job="keyraft", instance="a", tenant="default", provider="down", result="ok"}', values: '50x80'}
+      - {series: 'keyraft_provider_logins_total{job="keyraft", instance="a", tenant="default", provider="down", result="failed"}', values: '0+1x80'}
+      - {series: 'keyraft_provider_logins_total{job="keyraft", instance="a", tenant="default", provider="usual", result="ok"}', values: '0+20x80'}
+      - {series: 'keyraft_provider_logins_total{job="keyraft", instance="a", tenant="default", provider="usual", result="failed"}', values: '0+1x80'}
+      - {series: 'keyraft_provider_logins_total{job="keyraft", instance="a", tenant="default", provider="quiet", result="ok"}', values: '0x80'}
+      - {series: 'keyraft_provider_logins_total{job="keyraft", instance="a", tenant="default", provider="quiet", result="failed"}', values: '0x10 2x69'}
+    promql_expr_test:
+      - expr: 'count by (alertname, provider) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="KeyraftProviderFailing", provider="down"}', value: 1}
+
+  - name: a comparison is overdue, and another is under way
+    interval: 1m
+    input_series:
+      - {series: 'keyraft_scrub_comparison_delay_seconds{job="keyraft", instance="late"}', values: '86000+60x20'}
+      - {series: 'keyraft_scrub_comparison_delay_seconds{job="keyraft", instance="reading"}', values: '14400+60x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="KeyraftDataNotCompared", instance="late"}', value: 1}
+
   - name: one backend fails, and others only now and then
     interval: 15s
     input_series:

@@ -75,7 +75,8 @@ type Broker struct {
 	silences  bounded.Map[string, time.Time] // when a recheck last got no answer, by provider ID
 	// missingRoles has the roles_claim that the last login has lacked, by provider ID.
 	missingRoles bounded.Map[string, string]
-	lastTokens   bounded.Map[string, lastToken] // what the last login has brought, by provider ID
+	lastTokens   bounded.Map[string, lastToken]    // what the last login has brought, by provider ID
+	counts       bounded.Map[string, *loginCounts] // by provider ID
 }
 
 // failure is an identity provider's last login error, kept in memory for the configuration check.
@@ -284,6 +285,7 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 	if a.externalID == "" || len(a.externalID) > maxSubject {
 		return nil, l.rejectResponse(p, errors.New("it contains no valid user identifier (sub, the NameID, or the claim set in subject_claim)"))
 	}
+	l.countsOf(p).accepted.Add(1)
 	l.failures.Delete(p.GetId())
 	l.missingRoles.Delete(p.GetId())
 	if claim := p.GetRolesClaim(); claim != "" && findRoles(p, claims) == nil {
@@ -333,12 +335,12 @@ func (l *Broker) ReportMissingAuthTime(a *ExternalLogin) {
 // unavailableError reports err to the operator and returns a generic temporarily_unavailable error for the
 // user.
 func (l *Broker) unavailableError(p *state.IdentityProvider, err error) error {
-	l.reportFailure(p, err)
+	l.reportFailedLogin(p, err)
 	return oauth.TemporarilyUnavailable.With("the identity provider is unavailable; try again shortly, or choose another way to sign in").ShownAs("refusal.provider_unavailable").WithRetryAfter(30)
 }
 
 // rejectResponse reports an invalid provider response to the operator and returns access_denied.
 func (l *Broker) rejectResponse(p *state.IdentityProvider, err error) error {
-	l.reportFailure(p, err)
+	l.reportFailedLogin(p, err)
 	return oauth.AccessDenied.Withf("the provider's response is not accepted: %v", err).ShownAs("refusal.provider_response")
 }

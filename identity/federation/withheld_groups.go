@@ -23,7 +23,7 @@ func (l *Broker) checkGroupsSent(p *state.IdentityProvider, claims map[string]js
 	if !areGroupsWithheld(p, claims) {
 		return nil
 	}
-	l.reportFailure(p, errWithheldGroups)
+	l.reportFailedLogin(p, errWithheldGroups)
 	return oauth.AccessDenied.Withf("the provider's response is not accepted: %v", errWithheldGroups).ShownAs("refusal.provider_groups")
 }
 

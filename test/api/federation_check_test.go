@@ -95,6 +95,9 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	page := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=oidc"))
 	assert.Contains(t, page.Text, "can&#39;t be reached now", "its button: %d", page.Status)
 	assert.Contains(t, page.Text, `name="password"`, "its button")
+	metrics := s.Expect(200, "GET", "/metrics", nil).Body
+	assert.Contains(t, metrics, `keyraft_provider_logins_total{provider="oidc",result="failed",tenant="default"} 1`)
+	assert.Contains(t, metrics, `keyraft_provider_logins_total{provider="corp",result="failed",tenant="default"} 0`, "checks do not count")
 }
 
 // TestHangingProviderDelaysOnlyItsLogins checks that a hanging provider delays only its own logins, for a limited time.

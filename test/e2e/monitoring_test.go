@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -173,6 +174,11 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	_, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, "")
 	require.Error(t, err, "a wrong secret gets a token")
+
+	_, err = n.RequestTokens(w.stepContext(), w.client, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {"unknown"}})
+	require.Error(t, err)
+	require.NoError(t, n.Write(w.stepContext(), "POST", "/admin/v1/identity-providers",
+		map[string]any{"name": "corp", "kind": "oidc", "issuer": "https://corp.example", "client_id": "keyraft", "client_secret": "secret"}, nil))
 
 	e := w.startGateway("edge", []*node{n}, "--proxy-listen", "127.0.0.1:0", "--backend", "chat=http://127.0.0.1:1")
 	e.assertResult(t, token, 204, "")
