@@ -18,6 +18,7 @@ import (
 type adapter struct {
 	fsm   *fsm.FSM
 	log   *watchedLog
+	ahead *lookahead
 	halt  func(error)
 	now   func() time.Time
 	seen  uint64       // last raft index applied or restored
@@ -45,6 +46,7 @@ func (a *adapter) Apply(l *raft.Log) any {
 	}
 	clock := a.fsm.View().Clock()
 	begun := time.Now()
+	a.ahead.catchUp(l.Index)
 	results := a.fsm.Apply(l.Index, l.Term, l.Data)
 	a.timed(l, time.Since(begun))
 	a.applied(clock)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // leader starts each term that this node wins, and runs the jobs until the term ends.
@@ -208,17 +210,31 @@ func (n *Node) leaderJobs() []Job {
 	return jobs
 }
 
-// expireRows is the maximum number of rows that one Expire command removes.
-const expireRows = 2048
+// The rows that one Expire command removes. The writes that share its entry wait for them.
+const (
+	leastExpireRows = 128
+	mostExpireRows  = 2048
+)
+
+// expireRows returns the size of the next Expire command, given the view in which the previous one was built. Only one is under way at
+// a time, so it grows with what the other writes have queued meanwhile, and outpaces them under any load.
+func (l *leader) expireRows(v, previous *state.View) uint32 {
+	// During an upgrade, a member of format 2 walks over the tombstones of all previous commands for each one.
+	if slices.ContainsFunc(v.Nodes(), func(n *state.Node) bool { return !n.GetRemoved() && n.GetVersion() != l.cfg.Version }) {
+		return mostExpireRows
+	}
+	queued := v.QueuedExpiries() - min(previous.QueuedExpiries(), v.QueuedExpiries()) // a restore starts the count again
+	return uint32(min(leastExpireRows+2*queued, mostExpireRows))
+}
 
 // buildExpire returns the command that removes the next rows that have expired by now.
-func (l *leader) buildExpire(now int64) (*command.Expire, error) {
-	v, c := l.fsm.View(), &command.Expire{UpTo: now, Limit: expireRows}
+func (l *leader) buildExpire(v *state.View, now int64, rows uint32) (*command.Expire, error) {
+	c := &command.Expire{UpTo: now, Limit: rows}
 	if !v.KeepsRoutesClosed() || l.cfg.FreedRoutes == nil {
 		return c, nil
 	}
 
-	due, err := v.DueRoutes(now, expireRows)
+	due, err := v.DueRoutes(now, int(rows))
 	if err != nil {
 		return nil, err
 	}
@@ -232,13 +248,15 @@ func (l *leader) buildExpire(now int64) (*command.Expire, error) {
 
 // expireJob removes expired rows. It writes nothing if no row has expired.
 func (l *leader) expireJob(ctx context.Context) error {
+	previous := l.fsm.View()
 	for {
-		now := l.clock.EntryTime(l.fsm.View().Clock())
-		due, found, err := l.fsm.View().DueMinute()
+		v := l.fsm.View()
+		now := l.clock.EntryTime(v.Clock())
+		due, found, err := v.DueMinute()
 		if err != nil || !found || due > uint64(now)/60_000 {
 			return err
 		}
-		c, err := l.buildExpire(now)
+		c, err := l.buildExpire(v, now, l.expireRows(v, previous))
 		if err != nil {
 			return err
 		}
@@ -246,8 +264,9 @@ func (l *leader) expireJob(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if r.Generation < expireRows {
+		if r.Generation < uint64(c.GetLimit()) {
 			return nil
 		}
+		previous = v
 	}
 }

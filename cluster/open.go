@@ -69,7 +69,9 @@ func (n *Node) open(ctx context.Context) error {
 		}
 	}
 
-	logs := guardedLog{watchedLog: n.folder.logs, store: n.folder.store, fsm: n.fsm, space: n.space, integrity: n.integrity}
+	logs := guardedLog{
+		watchedLog: n.folder.logs, store: n.folder.store, fsm: n.fsm, space: n.space, integrity: n.integrity, ahead: n.folder.adapter.ahead,
+	}
 	var err error
 	n.group.raft, err = raft.NewRaft(config, n.folder.adapter, logs, n.folder.store.StableStore(), n.folder.snapshots, n.group.transport)
 	if err != nil {
@@ -165,6 +167,7 @@ func (n *Node) openStores(salvage bool) error {
 	n.folder.adapter = &adapter{
 		fsm: n.fsm, log: n.folder.logs, halt: n.cfg.Fatal, now: n.cfg.Now, before: n.cfg.BeforeApply,
 		chains: &n.integrity.chains, space: n.space, applied: n.scrubber.captureState, timed: n.recordApply,
+		ahead: &lookahead{fsm: n.fsm, log: n.folder.logs},
 	}
 	return nil
 }

@@ -100,6 +100,7 @@ func (d *folder) replayTo(index, term uint64) {
 			return
 		}
 		if entry.Type == raft.LogCommand {
+			d.adapter.ahead.catchUp(i)
 			d.fsm.Replay(i, entry.Term, entry.Data)
 		}
 	}

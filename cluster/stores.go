@@ -139,6 +139,7 @@ type guardedLog struct {
 	fsm       *fsm.FSM
 	space     *space.Guard
 	integrity *integrity
+	ahead     *lookahead
 }
 
 // GetLog reads an entry. After a disk failure it delays the error, because raft panics on some read errors.
@@ -153,6 +154,7 @@ func (g guardedLog) GetLog(index uint64, into *raft.Log) error {
 // StoreLogs appends entries. It first deletes the ballast if another program has just filled the disk.
 func (g guardedLog) StoreLogs(entries []*raft.Log) error {
 	_ = g.space.CheckRoom(0) // raft cannot handle a refusal here; see AdmitWrite and AdmitFromLeader
+	g.ahead.noteStored(entries)
 	return g.watchedLog.StoreLogs(entries)
 }
 

@@ -24,7 +24,10 @@ func (s step) runAudited(c *command.Audited) command.Result {
 	if !validAuditRow(c.GetTenant(), c.GetRow()) {
 		return reject(command.Invalid)
 	}
-	inner := must(c.DecodeInner())
+	inner := s.inner
+	if inner == nil {
+		inner = must(c.DecodeInner())
+	}
 	if s.isTenantClosed(inner) {
 		return reject(command.NotFound)
 	}

@@ -192,7 +192,7 @@ func (s step) checkDecision(
 // signedIn reports whether the authorization's user is enabled and still has its login session. The session
 // must be newer than the last event that ended all the user's sessions, such as a password change.
 func (s step) signedIn(a *state.Authorization) bool {
-	if !s.hasLiveSession(a, false) {
+	if !s.isLiveSession(a, s.sessionOf(a)) {
 		return false
 	}
 	user := s.User(a.GetTenant(), a.GetUser())

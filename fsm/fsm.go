@@ -10,15 +10,15 @@
 //
 // The package does not import raft; package cluster adapts it.
 //
-// Raft calls Apply, Restore and Snapshot from one goroutine at a time. View is wait-free and safe for
-// concurrent use.
+// Raft calls Apply, Restore and Snapshot from one goroutine at a time. View is wait-free, and safe for
+// concurrent use, as is ReadAhead.
 //
 // # Where things are
 //
 // Package command defines the commands, package state the records and their indexes, and package policy the rules for scopes, which
 // the token endpoint shares. In this package, start with runSteps in steps.go, which every command passes.
 //
-//	The log and snapshots    fsm.go, steps.go, audit.go, fork.go (dry runs), snapshot*.go, scrub.go
+//	The log and snapshots    fsm.go, read_ahead*.go, steps.go, audit.go, fork.go (dry runs), snapshot*.go, scrub.go
 //	The cluster              cluster*.go, gateway.go, outage.go, removed_nodes.go, reset_clock.go, signing_*.go
 //	Tenants                  tenant.go, suspension.go, switch_over.go, webhooks.go
 //	Clients and tokens       client*.go, shared_client.go, agent.go, registration.go, grant.go, device.go, opaque.go, one_time_value.go
@@ -61,8 +61,9 @@ type Config struct {
 
 // FSM is the state machine of one node.
 type FSM struct {
-	cfg  Config
-	view atomic.Pointer[state.View]
+	cfg   Config
+	view  atomic.Pointer[state.View]
+	ahead *readAhead
 
 	lifecycleMu sync.Mutex // serializes Restore, Close and Kill; taken before mu
 	swap        func(dir, name string) error
@@ -84,7 +85,9 @@ func Open(cfg Config) (*FSM, error) {
 	}
 
 	f := &FSM{cfg: cfg, swap: setCurrent}
+	f.ahead = newReadAhead(f.View)
 	f.cfg.Storage.CachedTables = state.CachedTables()
+	f.cfg.Storage.GroupedTables = state.GroupedTables()
 	if f.cfg.Storage.Latch == nil {
 		f.cfg.Storage.Latch = storage.NewLatch(f.haltOnce)
 	}
@@ -138,6 +141,7 @@ func (f *FSM) Flush() error {
 // Close flushes and closes the store. Later disk reads return storage.ErrClosed, but the in-memory tables
 // stay readable.
 func (f *FSM) Close() error {
+	f.ahead.stop()
 	f.lifecycleMu.Lock()
 	defer f.lifecycleMu.Unlock()
 	f.mu.Lock()
@@ -150,6 +154,7 @@ func (f *FSM) Close() error {
 
 // Kill closes the store as a crash would: nothing is flushed.
 func (f *FSM) Kill() error {
+	f.ahead.stop()
 	f.lifecycleMu.Lock()
 	defer f.lifecycleMu.Unlock()
 	f.mu.Lock()
@@ -194,7 +199,9 @@ func (f *FSM) Apply(index, term uint64, entry []byte) []command.Result {
 			f.haltOnce(&EntryError{Index: index, Err: fmt.Errorf("panic: %v", cause)})
 		}
 	}()
-	next, results, err := apply(v, index, term, entry)
+	prepared := f.ahead.take(index, entry)
+	defer f.ahead.release(prepared)
+	next, results, err := apply(v, index, term, entry, prepared...)
 	if err != nil {
 		f.haltOnce(&EntryError{Index: index, Err: err})
 		return nil
@@ -217,6 +224,7 @@ type step struct {
 	index uint64
 	now   int64 // cluster time, milliseconds
 	key   command.Key
+	inner command.Command // the wrapped command of an Audited, if it is decoded already
 
 	isUndeletion bool // the command creates a record that comes back from the bin
 	isAPIBatch   bool // it takes a change of an API to a batch of subscribers
@@ -225,17 +233,23 @@ type step struct {
 }
 
 // apply applies an entry to v. A step that cannot go on, such as after a failed read, unwinds to here, and nothing is written.
-func apply(v *state.View, index, term uint64, entry []byte) (_ *state.View, _ []command.Result, err error) {
+// prepared is empty, or what was read ahead for each command.
+func apply(v *state.View, index, term uint64, entry []byte, prepared ...preparedCommand) (_ *state.View, _ []command.Result, err error) {
 	header, envelopes, err := command.ParseEntry(entry)
 	if err != nil {
 		return nil, nil, err
 	}
-	commands := make([]command.Command, len(envelopes))
+	if len(prepared) == 0 {
+		prepared = make([]preparedCommand, len(envelopes))
+	}
 	for i, e := range envelopes {
 		if v.Counters().Level <= 1 && format0.WritesOldAPI(e) {
 			return nil, nil, fmt.Errorf("it was written by %w", format0.ErrFormat0)
 		}
-		if commands[i], err = e.Decode(); err != nil {
+		if prepared[i].command != nil {
+			continue
+		}
+		if prepared[i].command, err = e.Decode(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -247,12 +261,14 @@ func apply(v *state.View, index, term uint64, entry []byte) (_ *state.View, _ []
 	advanceClock(b, header)
 
 	s := step{Batch: b, index: index}
-	results := make([]command.Result, len(commands))
-	for i, c := range commands {
+	results := make([]command.Result, len(envelopes))
+	for i := range prepared {
+		b.UseReady(prepared[i].rows)
+		s.inner = prepared[i].inner
 		s.key = envelopes[i].Key
 		s.now = b.Clock() // ClockAdvance takes effect at once
 		head := b.Head()
-		results[i] = s.applyCommand(header, envelopes[i], c)
+		results[i] = s.applyCommand(header, envelopes[i], prepared[i].command)
 		b.EndCommand(head)
 		results[i].Index = index
 		results[i].Head = b.Head()

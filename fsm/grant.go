@@ -46,27 +46,18 @@ func (s step) checkGenerations(a *state.Authorization, d *command.Decided) (*sta
 	return tenant, client, command.Accepted
 }
 
-// hasLiveSession reports whether a grant's login session exists and has not expired. It returns true for
-// offline grants and grants without a session. It does not detect sessions ended by a change to the user,
-// such as a new password; call checkGenerations for that.
-func (s step) hasLiveSession(a *state.Authorization, offline bool) bool {
-	if a.GetSession() == "" || offline {
-		return true
+// sessionOf returns a grant's login session, or nil.
+func (s step) sessionOf(a *state.Authorization) *state.Session {
+	if a.GetSession() == "" {
+		return nil
 	}
-	session := s.Session(a.GetTenant(), a.GetSession())
-	return session != nil && session.GetUser() == a.GetUser() && !s.hasExpired(session.GetExpiresAt())
+	return s.Session(a.GetTenant(), a.GetSession())
 }
 
-// addSessionClient adds the grant's client to the clients that its login session has signed in to. It does
-// nothing if the grant has no session or the session has ended.
-func (s step) addSessionClient(a *state.Authorization) {
-	if a.GetSession() == "" {
-		return
-	}
-	if s.Session(a.GetTenant(), a.GetSession()) == nil {
-		return
-	}
-	s.PutSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
+// isLiveSession reports whether session, which is the result of sessionOf, exists and has not expired. It returns true for grants
+// without a session. It does not detect sessions ended by a change to the user, such as a new password; call checkGenerations for that.
+func (s step) isLiveSession(a *state.Authorization, session *state.Session) bool {
+	return a.GetSession() == "" || session != nil && session.GetUser() == a.GetUser() && !s.hasExpired(session.GetExpiresAt())
 }
 
 // validAuthorization reports whether an authorization has its required IDs and all its IDs fit in storage
@@ -103,7 +94,8 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 	if verdict != command.Accepted {
 		return command.Result{Reject: verdict}
 	}
-	if !s.hasLiveSession(a, f.GetOffline()) {
+	session := s.sessionOf(a)
+	if !f.GetOffline() && !s.isLiveSession(a, session) {
 		return command.Result{Reject: command.Stale}
 	}
 	if a.GetSector() != "" { // the loss of a role has ended only the tokens of those subjects that were on record
@@ -131,7 +123,9 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 			ExpiresAt: c.GetValueExpiresAt(), Proposal: s.key[:],
 		})
 	}
-	s.addSessionClient(a)
+	if session != nil {
+		s.PutSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
+	}
 	if a.GetSector() != "" {
 		s.PutSector(a.GetTenant(), a.GetUser(), a.GetSector(), a.GetSubject())
 	}
@@ -159,6 +153,9 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 // wasEndedSince reports whether a revocation after the event number head covers a grant. That could not know of the grant's
 // refresh token, which may outlive it.
 func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.Client) bool {
+	if head >= s.Head() {
+		return false
+	}
 	revoked := func(kind, target string) bool {
 		if target == "" || !fitsKey(target) {
 			return false
@@ -248,43 +245,44 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 		return command.Result{Reject: verdict}
 	}
 	offline := f.GetOffline() && !c.GetBySession()
-	if !s.hasLiveSession(a, offline) {
-		return command.Result{Reject: command.Stale}
+	var session *state.Session
+	if !offline {
+		if session = s.sessionOf(a); !s.isLiveSession(a, session) {
+			return command.Result{Reject: command.Stale}
+		}
 	}
 
-	next := cloneOf(f)
-	next.Offline = offline
-	next.Number++
-	next.Previous = f.GetHash()
-	next.Hash = c.GetNext()
-	next.Successor = c.GetSuccessor()
-	next.GraceUntil = s.now + c.GetGrace()
-	next.Unconfirmed = c.GetProvisional()
-	next.ConfirmedBy = nil
-	switch {
-	case c.GetGrace() != 0:
-	case c.GetProvisional():
-		next.GraceUntil = 0 // the successor stays until it is confirmed
-	default:
-		next.Successor = nil
-	}
-
-	next.ExpiresAt = c.GetExpiresAt()
-	next.Generation = s.index
+	oldExpiry := f.GetExpiresAt()
+	f.ExpiresAt = c.GetExpiresAt()
 	if f.GetEndsAt() != 0 {
-		next.ExpiresAt = min(next.GetExpiresAt(), f.GetEndsAt())
+		f.ExpiresAt = min(f.GetExpiresAt(), f.GetEndsAt())
 	}
-	if s.hasExpired(next.GetExpiresAt()) {
+	if s.hasExpired(f.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-
 	if c.GetProvisional() && s.now < f.GetGraceUntil() {
 		s.KeepPreviousToken(f)
 	}
-	s.PutFamily(f, next)
-	if !offline {
-		s.recordRefresh(a.GetTenant(), a.GetSession())
+
+	f.Offline = offline
+	f.Number++
+	f.Previous = f.GetHash()
+	f.Hash = c.GetNext()
+	f.Successor = c.GetSuccessor()
+	f.GraceUntil = s.now + c.GetGrace()
+	f.Unconfirmed = c.GetProvisional()
+	f.ConfirmedBy = nil
+	f.Generation = s.index
+	switch {
+	case c.GetGrace() != 0:
+	case c.GetProvisional():
+		f.GraceUntil = 0 // the successor stays until it is confirmed
+	default:
+		f.Successor = nil
 	}
+
+	s.UpdateFamily(f, oldExpiry)
+	s.recordRefresh(session)
 	return command.Result{Generation: s.index}
 }
 

@@ -79,13 +79,9 @@ func (s step) putSession(c *command.PutSession) command.Result {
 	return command.Result{Generation: s.index}
 }
 
-// recordRefresh counts a refresh as a use of its session, if it has one.
-func (s step) recordRefresh(tenant, id string) {
-	if id == "" {
-		return
-	}
-	session := s.Session(tenant, id)
-	t := s.Tenant(tenant)
+// recordRefresh counts a refresh as a use of its session, which may be nil.
+func (s step) recordRefresh(session *state.Session) {
+	t := s.Tenant(session.GetTenant())
 	now := s.now / 1000
 	if session == nil || !t.IsUseDue(session.GetRefreshedAt(), now) {
 		return

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -42,7 +43,10 @@ func (b *Batch) beginCall() error {
 }
 
 // Get returns a copy of the value of key, or ErrNotFound. It sees the batch's uncommitted changes.
-func (b *Batch) Get(key []byte) ([]byte, error) {
+func (b *Batch) Get(key []byte) ([]byte, error) { return copyOf(b.Peek(key)) }
+
+// Peek is Get without the copy. The caller must not modify the value.
+func (b *Batch) Peek(key []byte) ([]byte, error) {
 	if b.forked != nil {
 		return b.db.fork.get(b.forked, key)
 	}
@@ -51,11 +55,11 @@ func (b *Batch) Get(key []byte) ([]byte, error) {
 	}
 	defer b.db.guard.endCall()
 	b.db.noteRead(key)
-	if b.db.cache.covers(key) && !b.cached.wipes {
-		if row := b.cached.rows[string(key)]; row != nil {
-			return row.copyValue()
+	if b.db.cache.covers(key) && !b.cached.wipes(key[0]) {
+		if row := b.cached.find(key, false); row != nil {
+			return row.rowValue()
 		}
-		return b.db.getCommitted(key)
+		return b.db.getCommitted(nil, key)
 	}
 	if err := b.engine.index(); err != nil {
 		return nil, err
@@ -73,6 +77,9 @@ func (b *Batch) Scan(lower, upper []byte, fn func(key, value []byte) error) erro
 		return err
 	}
 	defer b.db.guard.endCall()
+	if group := b.db.cache.groupOfRange(lower, upper); group != nil && b.cached.find(group, true) == nil && !b.cached.wipes(group[0]) {
+		return b.db.scanCommitted(nil, lower, upper, fn)
+	}
 	if err := b.engine.index(); err != nil {
 		return err
 	}
@@ -91,9 +98,7 @@ func (b *Batch) Set(key, value []byte) {
 	if b.err == nil {
 		b.err = b.engine.set(key, value)
 	}
-	if b.db.cache.covers(key) {
-		b.cached.record(key, value, rowPresent)
-	}
+	b.cached.record(b.db.cache, key, value, true)
 }
 
 // Delete removes a row if it exists.
@@ -105,9 +110,7 @@ func (b *Batch) Delete(key []byte) {
 	if b.err == nil && len(key) > 0 {
 		b.err = b.engine.delete(key)
 	}
-	if b.db.cache.covers(key) {
-		b.cached.record(key, nil, rowMissing)
-	}
+	b.cached.record(b.db.cache, key, nil, false)
 }
 
 // DeleteRange removes the rows with lower <= key < upper, including rows in this batch. upper is required, to
@@ -117,14 +120,15 @@ func (b *Batch) DeleteRange(lower, upper []byte) {
 	case b.err != nil:
 	case len(upper) == 0:
 		b.err = errNoUpper
-	case b.forked != nil:
-		b.err = b.Scan(lower, upper, func(key, _ []byte) error {
+	case b.forked != nil, b.db.cache.groupOfRange(lower, upper) != nil:
+		err := b.Scan(lower, upper, func(key, _ []byte) error {
 			b.Delete(key)
 			return nil
 		})
+		b.err = cmp.Or(b.err, err)
 	case bytes.Compare(lower, upper) < 0:
 		b.err = b.engine.deleteRange(lower, upper)
-		b.cached.wipes = b.cached.wipes || b.db.cache.overlaps(lower, upper)
+		b.cached.recordRange(b.db.cache, lower, upper)
 	}
 }
 

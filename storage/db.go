@@ -50,9 +50,14 @@ type Options struct {
 	ReadOnly      bool          // changes no file, and starts no background work
 	NoCompactions bool          // rewrites no table; only for a store that gets few writes before it is closed
 	CachedTables  []byte        // first key bytes of the rows that Get keeps in memory after their use
+	// GroupedTables are those in which Scan keeps the rows whose keys share their first two parts, if the scan ends with them. A range
+	// deletion of such a group deletes its rows one by one, because each range tombstone slows all later reads.
+	GroupedTables []byte
 	// OnRead, unless nil, is called with the first key byte of each row that is asked for or scanned, except in a fork. Tests count
 	// reads with it. It must be safe for concurrent use.
 	OnRead func(table byte)
+	// OnPebbleRead is like OnRead, but is called once for each Get or Scan that the cache does not answer.
+	OnPebbleRead func(table byte)
 }
 
 func (o Options) withDefaults() Options {
@@ -108,7 +113,8 @@ func Open(dir string, o Options) (*DB, error) {
 
 	db := &DB{
 		dir: dir, opts: o, faults: newFaultReporter(o.Latch), counters: new(counters),
-		guard: newGuard(), cache: newRowCache(o.CachedTables), snapshots: map[*Snapshot]struct{}{}, end: make(chan struct{}),
+		cache: newRowCache(o.CachedTables, o.GroupedTables),
+		guard: newGuard(), snapshots: map[*Snapshot]struct{}{}, end: make(chan struct{}),
 	}
 	if err := makeDir(o.FS, dir); err != nil {
 		return nil, fmt.Errorf("create the directory of the store: %w", err)
@@ -205,7 +211,10 @@ func (d *DB) Get(key []byte) ([]byte, error) {
 	}
 	defer d.guard.endCall()
 	d.noteRead(key)
-	return d.getCommitted(key)
+	if !d.cache.covers(key) {
+		return d.get(d.engine, key)
+	}
+	return copyOf(d.getCommitted(nil, key))
 }
 
 // OnRead returns Options.OnRead, for callers that also keep rows in memory.
@@ -217,29 +226,17 @@ func (d *DB) noteRead(key []byte) {
 	}
 }
 
-// getCommitted returns the committed value of key, from the cache if possible.
-func (d *DB) getCommitted(key []byte) ([]byte, error) {
-	if !d.cache.covers(key) {
-		return d.get(d.engine, key)
+func (d *DB) notePebbleRead(key []byte) {
+	if d.opts.OnPebbleRead != nil && len(key) > 0 {
+		d.opts.OnPebbleRead(key[0])
 	}
-	if row := d.cache.findRow(key); row != nil {
-		return row.copyValue()
-	}
-	commits := d.cache.commits.Load()
-	value, err := d.get(d.engine, key)
-	switch {
-	case err == nil:
-		d.cache.add(key, value, rowPresent, commits)
-	case errors.Is(err, ErrNotFound):
-		d.cache.add(key, nil, rowMissing, commits)
-	}
-	return value, err
 }
 
 func (d *DB) get(r rowReader, key []byte) ([]byte, error) {
 	if len(key) == 0 {
 		return nil, ErrNotFound // there is no row without a key
 	}
+	d.notePebbleRead(key)
 	value, found, err := r.get(key)
 	if err := d.checkResult("read", err); err != nil {
 		return nil, err
@@ -261,38 +258,7 @@ func (d *DB) Scan(lower, upper []byte, fn func(key, value []byte) error) error {
 		return err
 	}
 	defer d.guard.endCall()
-	return d.scan(d.engine, lower, upper, fn)
-}
-
-// ScanPrefix is Scan for the rows whose keys begin with prefix. In a cached table, it remembers a prefix that
-// has no rows.
-func (d *DB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
-	if d.fork != nil {
-		return d.Scan(prefix, PrefixEnd(prefix), fn)
-	}
-	if err := d.beginCall(); err != nil {
-		return err
-	}
-	defer d.guard.endCall()
-
-	cached := d.cache.covers(prefix)
-	if cached && d.cache.isEmpty(prefix) {
-		return nil
-	}
-
-	commits := d.cache.commits.Load()
-	found := false
-	err := d.scan(d.engine, prefix, PrefixEnd(prefix), func(key, value []byte) error {
-		found = true
-		return fn(key, value)
-	})
-	if err != nil {
-		return err
-	}
-	if cached && !found {
-		d.cache.add(prefix, nil, emptyPrefix, commits)
-	}
-	return nil
+	return d.scanCommitted(nil, lower, upper, fn)
 }
 
 func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) error) error {
@@ -306,6 +272,7 @@ func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) e
 		return nil
 	}
 
+	d.notePebbleRead(lower)
 	var fnErr error
 	err := r.scan(lower, upper, func(key, value []byte) bool {
 		if fnErr = ErrClosed; !d.guard.isClosed() {

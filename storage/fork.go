@@ -34,11 +34,11 @@ type forkRow struct {
 }
 
 // Fork returns a store that begins with the snapshot's rows and keeps its own writes in memory. It supports only Get,
-// Scan, ScanPrefix, ForkedBytes, and one batch at a time. Closing the snapshot ends it.
+// Scan, ForkedBytes, and one batch at a time. Closing the snapshot ends it.
 func (s *Snapshot) Fork() *DB {
 	f := &fork{base: s}
 	f.rows.Store(&forkRows{btree.NewG(16, func(a, b forkRow) bool { return bytes.Compare(a.key, b.key) < 0 })})
-	return &DB{fork: f, guard: s.db.guard, faults: s.db.faults, cache: newRowCache(nil)}
+	return &DB{fork: f, guard: s.db.guard, faults: s.db.faults, cache: newRowCache(nil, nil)}
 }
 
 // ForkedBytes returns about how many bytes were written to a fork.

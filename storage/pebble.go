@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -130,6 +131,10 @@ func newEventListener(log *slog.Logger, t *faultReporter, c *counters) *pebble.E
 	}
 }
 
+// compactionConcurrency lets Pebble run further compactions while it falls behind. With its default of one, a long compaction of the
+// bottom level would keep level 0 from being emptied, and writes would stall.
+func compactionConcurrency() (usual, most int) { return 1, min(max(runtime.GOMAXPROCS(0)/2, 1), 8) }
+
 // pebbleOptions converts o to Pebble options. Call the returned function after closing the database, to
 // release the cache.
 func pebbleOptions(o Options, t *faultReporter, c *counters) (*pebble.Options, func()) {
@@ -140,6 +145,7 @@ func pebbleOptions(o Options, t *faultReporter, c *counters) (*pebble.Options, f
 		Cache:                       cache,
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: memTables,
+		CompactionConcurrencyRange:  compactionConcurrency,
 		DisableWAL:                  true, // the Raft log is the WAL
 		ReadOnly:                    o.ReadOnly,
 		DisableAutomaticCompactions: o.NoCompactions,

@@ -24,6 +24,7 @@ type Batch struct {
 	original Counters
 	spans    []*EventSpan // see EndCommand
 	events   []*Event     // see TakeEvents
+	ready    *Ready       // see UseReady
 
 	subscriberChanges SubscriberChanges
 	ownerChanges      []OwnerChange
@@ -62,7 +63,7 @@ func (b *Batch) Commit(index, term uint64) (*View, error) {
 	sum := highwayhash.Sum(b.changes, chainKey)
 	next := &View{
 		applied: Applied{Index: index, Term: term, Chain: sum}, counters: b.counters, cluster: b.cluster,
-		largeTables: b.largeTables, decoded: b.decoded, scimPages: b.scimPages, db: b.db, onRead: b.onRead,
+		largeTables: b.largeTables, decoded: b.decoded, scimPages: b.scimPages, db: b.db, onRead: b.onRead, fronts: b.fronts,
 	}
 	b.w.Set(keyApplied, next.applied.encode())
 	if err := b.w.Commit(); err != nil {
@@ -94,6 +95,7 @@ func (b *Batch) set(key, value []byte, mem any) {
 	}
 	b.logChange(opSet, key, value)
 	b.w.Set(key, value)
+	b.fronts.noteWrite(key)
 	switch memoryFormOf(key) {
 	case asRows:
 		b.largeTables = b.largeTables.put(b.change, key, makeRow(key, value))

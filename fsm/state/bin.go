@@ -181,18 +181,12 @@ func (v *View) KeepsRoutesClosed() bool { return v.Counters().Level >= 3 }
 
 // DueRoutes returns the entries with holds_route among the first limit rows that expire by upTo, in milliseconds. It reads from disk.
 func (v *View) DueRoutes(upTo int64, limit int) (due []*BinEntry, err error) {
-	var rows [][]byte
-	err = v.db.Scan([]byte{tableExpiry}, storage.AppendUint64([]byte{tableExpiry}, uint64(upTo)/60_000+1), func(key, _ []byte) error {
-		if row := key[9:]; row[0] == tableBin {
-			rows = append(rows, bytes.Clone(row))
+	entries, err := dueEntries(v.db.Scan, v.fronts.start(tableExpiry), dueEnd(tableExpiry, upTo), limit)
+	for _, key := range entries {
+		row := key[9:]
+		if row[0] != tableBin {
+			continue
 		}
-		if limit--; limit <= 0 {
-			return storage.ErrStop
-		}
-		return nil
-	})
-
-	for _, row := range rows {
 		err = errors.Join(err, v.db.Scan(row, append(slices.Clip(row), 0), func(_, value []byte) error {
 			e, err := decodeRow[BinEntry](tableBin, value)
 			if e.GetHoldsRoute() {

@@ -33,8 +33,7 @@ func (v *View) Credential(tenant, user, id string) (*Credential, error) {
 
 // CredentialsOf returns all credentials of a user, ordered by ID. The number per user is limited.
 func (v *View) CredentialsOf(tenant, user string) ([]*Credential, error) {
-	scan := func(prefix, _ []byte, fn func(key, value []byte) error) error { return v.db.ScanPrefix(prefix, fn) }
-	return credentialsOf(scan, tenant, user)
+	return credentialsOf(v.db.Scan, tenant, user)
 }
 
 func credentialsOf(scan scanner, tenant, user string) ([]*Credential, error) {

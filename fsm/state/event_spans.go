@@ -125,6 +125,6 @@ func (b *Batch) putSpans() {
 // trimSpans deletes the spans from which no gateway can continue, except the most recent ones.
 func (b *Batch) trimSpans() {
 	if b.counters.Head > keptSpans {
-		b.deleteRange([]byte{tableEventSpans}, spanKey(min(b.counters.Floor, b.counters.Head-keptSpans)))
+		b.deleteBelow(spanKey(min(b.counters.Floor, b.counters.Head-keptSpans)))
 	}
 }

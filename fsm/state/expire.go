@@ -15,27 +15,40 @@ import (
 // tokens. For other rows, it processes up to limit entries of the index by expiry time, and returns the
 // number of entries processed. The entries of the bin for which stays is true get a further term instead.
 func (b *Batch) DeleteExpired(upTo int64, limit int, stays func(*BinEntry) bool) int {
-	minute := uint64(max(upTo, 0)) / 60_000 // whole minutes that are over
-	end := storage.AppendUint64([]byte{tableOpaque}, minute+1)
-	b.deleteRange([]byte{tableOpaque}, end)
+	b.deleteBelow(dueEnd(tableOpaque, upTo))
 	b.trimSpans()
 
-	var due [][]byte
-	err := b.w.Scan([]byte{tableExpiry}, storage.AppendUint64([]byte{tableExpiry}, minute+1), func(key, _ []byte) error {
+	end := dueEnd(tableExpiry, upTo)
+	due, err := dueEntries(b.w.Scan, b.fronts.start(tableExpiry), end, limit)
+	if err != nil {
+		Abort(fmt.Errorf("read the expiry queue: %w", err))
+	}
+	if len(due) > 0 { // first, because a row that stays is queued again
+		b.fronts.advance(due[len(due)-1])
+	}
+
+	for _, key := range due {
+		b.expireRow(key[9:], upTo/1000, stays)
+		b.delete(key)
+	}
+	return len(due)
+}
+
+// dueEnd returns the key, in a table that is sorted by minutes, behind the whole minutes that are over at upTo (Unix milliseconds).
+func dueEnd(table byte, upTo int64) []byte {
+	return storage.AppendUint64([]byte{table}, uint64(max(upTo, 0))/60_000+1)
+}
+
+// dueEntries returns the first limit keys of the expiry queue with lower <= key < upper.
+func dueEntries(scan scanner, lower, upper []byte, limit int) (due [][]byte, err error) {
+	err = scan(lower, upper, func(key, _ []byte) error {
 		if len(due) == limit {
 			return storage.ErrStop
 		}
 		due = append(due, bytes.Clone(key))
 		return nil
 	})
-	if err != nil {
-		Abort(fmt.Errorf("read the expiry queue: %w", err))
-	}
-	for _, key := range due {
-		b.expireRow(key[9:], upTo/1000, stays)
-		b.delete(key)
-	}
-	return len(due)
+	return due, err
 }
 
 // expireRow deletes the row with this key when its scheduled removal is due. It keeps the row if its expiry
@@ -45,7 +58,7 @@ func (b *Batch) expireRow(key []byte, now int64, stays func(*BinEntry) bool) {
 	if !ok {
 		return
 	}
-	record, end, err := decodeExpiring(key[0], raw)
+	record, end, err := decodeExpiring(key[0], raw, b.ready)
 	abortOn(err)
 	if end > now {
 		return
@@ -98,8 +111,8 @@ func wholeSeconds(ms int64) int64 {
 }
 
 // decodeExpiring decodes a row that is in the expiry queue. It returns the record (nil for a
-// revocation) and its expiry time in seconds.
-func decodeExpiring(table byte, raw []byte) (proto.Message, int64, error) {
+// revocation) and its expiry time in seconds. ready may be nil.
+func decodeExpiring(table byte, raw []byte, ready *Ready) (proto.Message, int64, error) {
 	if table == tableRevocations {
 		r, err := decodeRevocation(raw)
 		return nil, cmp.Or(r.ExpiresAt, math.MaxInt64), err // 0: replaced by a revocation that never expires
@@ -107,6 +120,9 @@ func decodeExpiring(table byte, raw []byte) (proto.Message, int64, error) {
 	t := TableByNumber(table)
 	if t == nil || t.expiry == nil {
 		return nil, 0, fmt.Errorf("rows of table %#x do not expire: the expiry queue is damaged", table)
+	}
+	if record := ready.take(table, raw); record != nil {
+		return record, t.expiry(record), nil
 	}
 	record, err := t.DecodeRecord(raw)
 	if err != nil {
@@ -131,7 +147,7 @@ func unusedClientExpiry(m proto.Message) int64 {
 // bool is false if nothing is scheduled to expire.
 func (v *View) DueMinute() (minute uint64, found bool, err error) {
 	for _, table := range []byte{tableExpiry, tableOpaque} {
-		err = v.db.Scan([]byte{table}, []byte{table + 1}, func(key, _ []byte) error {
+		err = v.db.Scan(v.fronts.start(table), []byte{table + 1}, func(key, _ []byte) error {
 			if m, _, ok := storage.CutUint64(key[1:]); ok && (!found || m < minute) {
 				minute, found = m, true
 			}

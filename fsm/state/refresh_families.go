@@ -40,11 +40,7 @@ func (b *Batch) FamiliesOfSession(tenant, sid string, limit int) []string {
 // record, or nil.
 func (b *Batch) PutFamily(old, f *RefreshFamily) {
 	a := f.GetAuthorization()
-	key := storage.Key(tableFamilies, a.GetTenant(), f.GetId())
-	b.set(key, encode(f), nil)
-	if f.GetExpiresAt() != 0 && f.GetExpiresAt() != old.GetExpiresAt() {
-		b.queueExpiry(f.GetExpiresAt(), key)
-	}
+	b.UpdateFamily(f, old.GetExpiresAt())
 	if old != nil {
 		return
 	}
@@ -53,6 +49,15 @@ func (b *Batch) PutFamily(old, f *RefreshFamily) {
 	}
 	if a.GetSession() != "" {
 		b.set(storage.Key(tableFamiliesBySession, a.GetTenant(), a.GetSession(), f.GetId()), nil, nil)
+	}
+}
+
+// UpdateFamily is PutFamily for a stored family, whose row has the expiry time oldExpiry.
+func (b *Batch) UpdateFamily(f *RefreshFamily, oldExpiry int64) {
+	key := storage.Key(tableFamilies, f.GetAuthorization().GetTenant(), f.GetId())
+	b.set(key, encode(f), nil)
+	if f.GetExpiresAt() != 0 && f.GetExpiresAt() != oldExpiry {
+		b.queueExpiry(f.GetExpiresAt(), key)
 	}
 }
 

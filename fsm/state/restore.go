@@ -144,7 +144,7 @@ func (b *Batch) CopyRow(t *Table, key, value []byte) {
 	if t.expiry == nil {
 		return
 	}
-	_, end, err := decodeExpiring(t.Number, value)
+	_, end, err := decodeExpiring(t.Number, value, nil)
 	abortOn(err)
 	if end != 0 && end != math.MaxInt64 {
 		b.queueExpiry(end, key)

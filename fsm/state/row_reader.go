@@ -133,9 +133,9 @@ func liveRowIn[T proto.Message](l *Log, into T, table byte, tenant string, parts
 	return rowIn(l, into, table, append([]string{tenant}, parts...)...)
 }
 
-// get returns the value of a row, and whether the row exists. The value of an index row may be empty.
+// get returns the value of a row, which the caller must not modify, and whether the row exists. The value of an index row may be empty.
 func (b *Batch) get(key []byte) ([]byte, bool) {
-	value, err := b.w.Get(key)
+	value, err := b.w.Peek(key)
 	if errors.Is(err, storage.ErrNotFound) {
 		return nil, false
 	}
@@ -153,12 +153,18 @@ func (b *Batch) read(key []byte, into proto.Message) bool {
 	return true
 }
 
-// readRecord returns the record in a row, or nil.
+// readRecord returns the record in a row, or nil. The caller may modify it.
 func readRecord[T any, P recordPointer[T]](b *Batch, key []byte) P {
-	record := P(new(T))
-	if !b.read(key, record) {
+	raw, ok := b.get(key)
+	if !ok {
 		return nil
 	}
+	if record, isReady := b.ready.take(key[0], raw).(P); isReady {
+		return record
+	}
+
+	record := P(new(T))
+	abortOn(decode(key[0], raw, record))
 	return record
 }
 

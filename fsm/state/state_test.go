@@ -126,7 +126,7 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%+v is written otherwise than it was read", c)
 		}
 		for tbl := tableMeta; tbl <= lastTable; tbl++ {
-			_, _, _ = decodeExpiring(tbl, value)
+			_, _, _ = decodeExpiring(tbl, value, nil)
 		}
 	})
 }

@@ -454,11 +454,22 @@ var (
 	sharedTables = tablesOwned(sharedTable)
 )
 
-// CachedTables returns the tables on disk whose rows sign-ins and token requests read again and again. The store
-// keeps the recently used rows of these tables in memory (ADR 39).
+// CachedTables returns the tables whose rows sign-ins, token requests and the sweep read. The store keeps the recently used rows of
+// these tables in memory (ADR 39).
 func CachedTables() []byte {
-	return []byte{
-		tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects, tablePairwise,
-		tableSubscriptions, tableSubscribers,
+	cached := []byte{
+		tableUsers, tableConsents, tableCredentials, tableOutsideSubjects, tablePairwise, tableSectors, tableSessionClients,
+		tableProviderAccounts, tableSubscriptions, tableSubscribers, tableAuditHeads, tableRevocations,
 	}
+	for _, t := range tables {
+		if t.expiry != nil {
+			cached = append(cached, t.Number)
+		}
+	}
+	return cached
+}
+
+// GroupedTables returns the tables in which sign-ins and revocations list a few rows. See storage.Options.GroupedTables.
+func GroupedTables() []byte {
+	return []byte{tableCredentials, tableConsents, tableSessionClients, tableFamiliesBySession, tableConsumed}
 }

@@ -32,6 +32,7 @@ type View struct {
 	largeTables rows
 	decoded     *clientCache
 	scimPages   *scimPages
+	fronts      fronts
 	db          watchedDB
 	host        *TenantHost
 	onRead      func(table byte) // see storage.Options.OnRead

@@ -92,10 +92,6 @@ func (d watchedDB) Scan(lower, upper []byte, fn func(key, value []byte) error) e
 	return d.watch.note(d.DB.Scan(lower, upper, fn))
 }
 
-func (d watchedDB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
-	return d.watch.note(d.DB.ScanPrefix(prefix, fn))
-}
-
 // watchedSnapshot is the same for a snapshot.
 type watchedSnapshot struct {
 	*storage.Snapshot
