@@ -123,7 +123,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 			ExpiresAt: c.GetValueExpiresAt(), Proposal: s.key[:],
 		})
 	}
-	if session != nil {
+	if session != nil && (c.GetListsClientBlindly() || !s.HasSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())) {
 		s.PutSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
 	}
 	if a.GetSector() != "" {

@@ -92,7 +92,9 @@ func readRedeem(r *state.Ready, v *state.View, c *command.Redeem) {
 	}
 
 	r.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
-	r.PutSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
+	if !c.GetListsClientBlindly() {
+		r.HasSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
+	}
 	r.PutSector(a.GetTenant(), a.GetUser(), a.GetSector())
 	r.RefreshFamily(a.GetTenant(), c.GetFamily().GetId())
 }

@@ -186,6 +186,11 @@ func TestApplyFindsItsRowsReady(t *testing.T) {
 	redeem.Authorization.Sector, redeem.Authorization.Subject = "app.example", "pairwise"
 	check(revocation("token", "t1", 0, seconds(600)))
 	check(redeem)
+	check(c.startSession(2))
+	blind := c.redeemCode(2).(*command.Redeem)
+	blind.ListsClientBlindly = true
+	check(blind)
+	assert.Contains(t, c.dump(), fmt.Sprintf(`client of session "default" %q "app"`, c.idOf("session", 2)))
 	opaque := issueOpaqueCommand("x")
 	opaque.ClientGeneration = c.decided(0).GetClient()
 	check(opaque)
@@ -248,6 +253,25 @@ func TestASweepFindsRowsBehindIt(t *testing.T) {
 	n.view.Store(v)
 	putRows("early")
 	sweep()
+}
+
+func TestAnErasureFindsRowsBehindIt(t *testing.T) {
+	t.Parallel()
+	b := state.NewBatch(newEmptyNode(t).View())
+	defer b.Close()
+	put := func(ids ...string) {
+		for _, id := range ids {
+			b.PutSessionClient("gone", id, "app")
+			b.PutSessionClient("a", id, "app")
+		}
+	}
+
+	put("b", "c", "d")
+	assert.Equal(t, 2, b.EraseTenant("gone", 2, false))
+	put("a")
+	assert.Equal(t, 2, b.EraseTenant("gone", 5, false))
+	assert.Equal(t, 0, b.EraseTenant("gone", 5, false))
+	assert.Equal(t, 4, b.EraseTenant("a", 5, false))
 }
 
 func TestReadingAheadIsBounded(t *testing.T) {

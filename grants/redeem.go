@@ -145,7 +145,10 @@ func (x *tokenRequest) newRedeem() *command.Redeem {
 	a := proto.CloneOf(d.Authorization)
 	a.Grant = cmp.Or(d.Grant, d.SubjectClient) // the command needs an ID even if it stores no grant
 	a.Scope = d.Scope
-	return &command.Redeem{ValueKind: d.Use.Kind, ValueId: d.Use.ID, ValueExpiresAt: d.Use.ExpiresAt, Authorization: a, Decided: &x.basis}
+	return &command.Redeem{
+		ValueKind: d.Use.Kind, ValueId: d.Use.ID, ValueExpiresAt: d.Use.ExpiresAt, Authorization: a, Decided: &x.basis,
+		ListsClientBlindly: x.in.View.Counters().Level >= 3,
+	}
 }
 
 // refuseUsedValue returns the error for a one-time value that was used before, and revokes the tokens of a code

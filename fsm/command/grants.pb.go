@@ -121,8 +121,10 @@ type Redeem struct {
 	Family         *state.RefreshFamily   `protobuf:"bytes,5,opt,name=family,proto3" json:"family,omitempty"` // its authorization field is left empty; unset: no refresh token
 	Decided        *Decided               `protobuf:"bytes,6,opt,name=decided,proto3" json:"decided,omitempty"`
 	RevokeOnReuse  bool                   `protobuf:"varint,7,opt,name=revoke_on_reuse,json=revokeOnReuse,proto3" json:"revoke_on_reuse,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Lists the client in its session without reading whether it is listed already. The rows are the same, but the chain differs.
+	ListsClientBlindly bool `protobuf:"varint,1900,opt,name=lists_client_blindly,json=listsClientBlindly,proto3" json:"lists_client_blindly,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Redeem) Reset() {
@@ -200,6 +202,13 @@ func (x *Redeem) GetDecided() *Decided {
 func (x *Redeem) GetRevokeOnReuse() bool {
 	if x != nil {
 		return x.RevokeOnReuse
+	}
+	return false
+}
+
+func (x *Redeem) GetListsClientBlindly() bool {
+	if x != nil {
+		return x.ListsClientBlindly
 	}
 	return false
 }
@@ -465,7 +474,7 @@ const file_fsm_command_grants_proto_rawDesc = "" +
 	"\x04user\x18\x03 \x01(\x04R\x04user\x12\x16\n" +
 	"\x06issuer\x18\x04 \x01(\x04R\x06issuer\x12\x18\n" +
 	"\aconsent\x18\x05 \x01(\x04R\aconsent\x12\x12\n" +
-	"\x04head\x18\x06 \x01(\x04R\x04head\"\xda\x02\n" +
+	"\x04head\x18\x06 \x01(\x04R\x04head\"\x8d\x03\n" +
 	"\x06Redeem\x12\x1d\n" +
 	"\n" +
 	"value_kind\x18\x01 \x01(\tR\tvalueKind\x12\x19\n" +
@@ -474,7 +483,8 @@ const file_fsm_command_grants_proto_rawDesc = "" +
 	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x127\n" +
 	"\x06family\x18\x05 \x01(\v2\x1f.keyraft.state.v1.RefreshFamilyR\x06family\x125\n" +
 	"\adecided\x18\x06 \x01(\v2\x1b.keyraft.command.v1.DecidedR\adecided\x12&\n" +
-	"\x0frevoke_on_reuse\x18\a \x01(\bR\rrevokeOnReuse:\r\x88\xb5\x18L\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"\xcb\x02\n" +
+	"\x0frevoke_on_reuse\x18\a \x01(\bR\rrevokeOnReuse\x121\n" +
+	"\x14lists_client_blindly\x18\xec\x0e \x01(\bR\x12listsClientBlindly:\r\x88\xb5\x18L\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"\xcb\x02\n" +
 	"\rRotateRefresh\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x1c\n" +

@@ -104,8 +104,8 @@ func (r *Ready) User(tenant, id string) { r.holdDecoded(keyOf(tableUsers, tenant
 // Session prepares Batch.Session.
 func (r *Ready) Session(tenant, id string) { r.holdDecoded(keyOf(tableSessions, tenant, id)) }
 
-// PutSessionClient prepares Batch.PutSessionClient.
-func (r *Ready) PutSessionClient(tenant, sid, client string) {
+// HasSessionClient prepares Batch.HasSessionClient.
+func (r *Ready) HasSessionClient(tenant, sid, client string) {
 	r.hold(keyOf(tableSessionClients, tenant, sid, client))
 }
 

@@ -118,8 +118,11 @@ func (b *Batch) Session(tenant, id string) *Session {
 // PutSessionClient records that a session has signed in to a client, for logout notifications. The row is
 // deleted with the session.
 func (b *Batch) PutSessionClient(tenant, sid, client string) {
-	key := storage.Key(tableSessionClients, tenant, sid, client)
-	if _, ok := b.get(key); !ok {
-		b.set(key, nil, nil)
-	}
+	b.set(storage.Key(tableSessionClients, tenant, sid, client), nil, nil)
+}
+
+// HasSessionClient reports whether a session has signed in to a client.
+func (b *Batch) HasSessionClient(tenant, sid, client string) bool {
+	_, exists := b.get(storage.Key(tableSessionClients, tenant, sid, client))
+	return exists
 }

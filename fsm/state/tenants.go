@@ -188,6 +188,7 @@ func (b *Batch) HasResources(tenant string) (holds bool) {
 func (b *Batch) EraseTenant(tenant string, limit int, settle bool) int {
 	var keys [][]byte
 	stays := revocationKey(tenant, "", KindKeys, tenant, 0)
+	erased := b.fronts.continueErasure(string(storage.AppendString(nil, tenant)))
 	for _, table := range tenantTables {
 		if len(keys) == limit {
 			break
@@ -196,8 +197,11 @@ func (b *Batch) EraseTenant(tenant string, limit int, settle bool) int {
 			continue
 		}
 		prefix := storage.Key(table, tenant)
-		abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+		end := storage.PrefixEnd(prefix)
+		front := end
+		abortOn(b.w.Scan([]byte(max(erased.fronts[table], string(prefix))), end, func(key, _ []byte) error {
 			if len(keys) == limit {
+				front = bytes.Clone(key)
 				return storage.ErrStop
 			}
 			if !bytes.Equal(key, stays) {
@@ -205,6 +209,7 @@ func (b *Batch) EraseTenant(tenant string, limit int, settle bool) int {
 			}
 			return nil
 		}))
+		erased.fronts[table] = string(front)
 	}
 	for _, key := range keys {
 		b.delete(key)
@@ -230,6 +235,7 @@ func (b *Batch) EraseSharedTableRow(tenant string, key []byte) bool {
 
 // DeleteTenant removes a tenant's own row and its hosts.
 func (b *Batch) DeleteTenant(t *Tenant) {
+	b.fronts.erasure = nil
 	b.PutHosts(t, nil)
 	b.delete(storage.Key(tableTenants, t.GetId()))
 }
