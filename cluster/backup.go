@@ -12,9 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -63,9 +61,6 @@ func (b *backups) writeBackup(ctx context.Context, w io.Writer) (fsm.Header, err
 	}
 	return b.writeState(w)
 }
-
-// restoreTimeout limits the duration of a restore after the backup has been received.
-const restoreTimeout = 10 * time.Minute
 
 // chunkSize is the size in bytes of the messages that carry a backup to the leader.
 const chunkSize = 256 << 10
@@ -286,16 +281,24 @@ func (b *backups) installBackup(
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return member.RestoreResult{}, err
 	}
-	b.installingBackup.Store(true)
+	store := filepath.Join(b.cfg.DataDir, restoreDir, "store")
+	defer func() { _ = storage.Remove(b.cfg.Storage, store) }()
+	if err := fsm.BuildFromRows(store, b.scratchOptions(), file); err != nil {
+		return member.RestoreResult{}, refuse(err)
+	}
 	defer b.installingBackup.Store(false)
-	if b.ctx.Err() != nil { // a stop that began earlier does not wait for this restore
-		return member.RestoreResult{}, fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
-	}
-	if b.group.raft.CurrentTerm() != term { // the pause did not hold for a node that led in between
-		return member.RestoreResult{}, fmt.Errorf("%w: the leader changed while the restore was prepared", command.ErrUnavailable)
-	}
-	if err := b.group.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: report.Size}, file, restoreTimeout); err != nil {
-		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
+	err = b.installer.installStore(ctx, store, func() error {
+		b.installingBackup.Store(true)
+		if b.ctx.Err() != nil { // a stop that began earlier does not wait for this restore
+			return fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
+		}
+		if b.group.raft.CurrentTerm() != term { // the pause did not hold for a node that led in between
+			return fmt.Errorf("%w: the leader changed while the restore was prepared", command.ErrUnavailable)
+		}
+		return nil
+	})
+	if err != nil {
+		return member.RestoreResult{}, err
 	}
 
 	result := b.resultOf(report)

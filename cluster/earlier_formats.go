@@ -27,7 +27,7 @@ func findEarlierFormat(dir string) error {
 	// The state of a killed node lacks its last writes.
 	files, _ := os.ReadDir(filepath.Join(dir, snapshotsDir))
 	for _, file := range files {
-		if err := surveySnapshot(filepath.Join(dir, snapshotsDir, file.Name(), snapshotData), applied); fsm.IsEarlierFormat(err) {
+		if err := surveySnapshot(filepath.Join(dir, snapshotsDir, file.Name(), "state.bin"), applied); fsm.IsEarlierFormat(err) {
 			return err
 		}
 	}

@@ -81,6 +81,9 @@ func (s sink) Accept(name string, level hclog.Level, msg string, args ...any) {
 		if err, ok := a.(error); ok && errors.Is(err, net.ErrClosed) {
 			at = slog.LevelDebug // a stream that this node closed itself
 		}
+		if err, ok := a.(error); ok && isSnapshotPostponed(err) {
+			at = slog.LevelDebug
+		}
 		if err, ok := a.(error); ok && errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			at = slog.LevelDebug // no failure, though raft v1.7.2 logs it as one
 		}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -189,16 +187,11 @@ func (n *Node) spaceReadings() []reading {
 // fileReadings returns the metrics of the files beside the state.
 func (d *folder) fileReadings() []reading {
 	logBytes, _ := d.store.Size() // the scrub reports a missing file
-	var snapshotBytes int64
-	for _, id := range d.snapshots.listFolders() {
-		if info, err := os.Stat(filepath.Join(d.snapshots.dir, id, snapshotData)); err == nil {
-			snapshotBytes += info.Size()
-		}
-	}
+	snapshotBytes := d.snapshots.BytesBeside(d.fsm.StoreDir())
 
 	return []reading{
-		gaugeReading("keyraft_log_file_bytes", "Size of the Raft log, raft.db. The file reuses its free space, but never shrinks.", logBytes),
-		gaugeReading("keyraft_snapshot_files_bytes", "Size of the snapshots in the data folder.", snapshotBytes),
+		gaugeReading("keyraft_log_file_bytes", "Size of the Raft log, raft.db. The file reuses its free space, and shrinks once it is far too large.", logBytes),
+		gaugeReading("keyraft_snapshot_files_bytes", "Size of the snapshots in the data folder, without the files that they share with the state.", snapshotBytes),
 	}
 }
 

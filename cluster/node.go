@@ -20,7 +20,7 @@
 //   - The leader: leader, leadership, failover, transfer, regions and timekeeper.
 //   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
 //   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
-//   - Snapshots and backups: snapshot*, backup*, safety_backup and restore_commit.
+//   - Snapshots and backups: snapshot*, log_size, backup*, safety_backup and restore_commit.
 //   - Damage: chain, digest, compare, scrub, rejoin, repair and rescue.
 //   - What operators and tests see: status, metrics, observe, log, trace and simulated.
 package cluster
@@ -118,7 +118,7 @@ type Config struct {
 	Disk         func(dir string) (size, free uint64, err error)
 	Now          func() time.Time // nil: time.Now
 	Dial         func(ctx context.Context, addr string) (net.Conn, error)
-	SnapshotLog  int64  // bytes of log after which a snapshot is taken; 0: 64 MiB
+	SnapshotLog  int64  // bytes of log after which a snapshot is taken; 0: 16 MiB
 	TrailingLogs uint64 // log entries retained after a snapshot, for lagging followers; 0: 4096
 
 	// Optional test hooks. LogFault runs before each log write, and its error counts as a disk error.
@@ -223,11 +223,13 @@ func newNode(cfg Config) *Node {
 	n.timekeeper = &timekeeper{
 		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, transferrer: n.transferrer,
 	}
-	n.snapshotter = &snapshotter{env: e, space: n.space, group: n.group, folder: n.folder, transferrer: n.transferrer}
+	n.snapshotter = &snapshotter{
+		env: e, space: n.space, group: n.group, folder: n.folder, transferrer: n.transferrer, taking: make(chan struct{}, 1),
+	}
 	n.scrubber = &scrubber{
 		env: e, group: n.group, folder: n.folder, integrity: n.integrity, batcher: n.batcher, snapshotter: n.snapshotter,
 	}
-	n.installer = &installer{env: e, space: n.space, group: n.group}
+	n.installer = &installer{env: e, group: n.group, folder: n.folder}
 	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, installer: n.installer}
 
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
@@ -290,7 +292,7 @@ func (c *Config) applyDefaults() error {
 		c.Removed = func() {}
 	}
 	c.Level = cmp.Or(c.Level, command.Level)
-	c.SnapshotLog = cmp.Or(c.SnapshotLog, 64<<20)
+	c.SnapshotLog = cmp.Or(c.SnapshotLog, 16<<20)
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, 4096)
 	return nil
 }

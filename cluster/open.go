@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/cluster/peer"
+	"github.com/keyraft/keyraft/cluster/snapshots"
 	"github.com/keyraft/keyraft/cluster/transport"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -136,7 +138,7 @@ func (n *Node) openStores(salvage bool) error {
 			"write", what, "took", took)
 	}
 	logs := logstore.Options{
-		Latch: n.folder.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
+		Latch: n.folder.latch, Stall: n.cfg.Storage.Stall,
 		Observe: n.observeDisk,
 		Fault:   n.cfg.LogFault,
 		Salvage: salvage, UnsafeNoSync: n.cfg.UnsafeNoSync,
@@ -146,16 +148,15 @@ func (n *Node) openStores(salvage bool) error {
 		return err
 	}
 
-	files, err := logstore.NewSnapshots(n.cfg.DataDir, 2, logs)
-	if err != nil {
-		return err
-	}
-	n.folder.snapshots = &snapshots{SnapshotStore: files, dir: filepath.Join(n.cfg.DataDir, snapshotsDir), clusterID: n.id.ClusterID}
 	n.folder.logs = &watchedLog{LogStore: n.folder.store.LogStore(), halt: n.cfg.Fatal}
 
 	o := n.cfg.Storage
 	o.Latch = n.folder.latch
 	o.Logger = n.log
+	n.folder.snapshots = snapshots.New(snapshots.Config{
+		Dir: filepath.Join(n.cfg.DataDir, snapshotsDir), ClusterID: n.id.ClusterID, NodeID: n.id.NodeID,
+		Storage: o, Room: n.space.CheckRoom, Observe: n.observeDisk,
+	})
 	n.fsm, err = fsm.Open(fsm.Config{
 		Dir: filepath.Join(n.cfg.DataDir, "state"), Storage: o, Halt: n.haltForStore, Observe: n.observeView, Logger: n.log,
 	})
@@ -165,9 +166,11 @@ func (n *Node) openStores(salvage bool) error {
 
 	n.progress.observeView(n.fsm.View())
 	n.folder.adapter = &adapter{
-		fsm: n.fsm, log: n.folder.logs, halt: n.cfg.Fatal, now: n.cfg.Now, before: n.cfg.BeforeApply,
-		chains: &n.integrity.chains, space: n.space, applied: n.scrubber.captureState, timed: n.recordApply,
+		env: n.env, log: n.folder.logs, snapshots: n.folder.snapshots, halt: n.cfg.Fatal, before: n.cfg.BeforeApply,
+		chains: &n.integrity.chains, applied: n.scrubber.captureState, timed: n.recordApply,
 		ahead: &lookahead{fsm: n.fsm, log: n.folder.logs},
+		sizes: logSizes{step: n.cfg.SnapshotLog / marksPerSnapshot}, due: make(chan struct{}, 1),
+		damaged: func(cause error) { n.spawnTracked(func() { n.scrubber.stopForDamage(n.ctx, cause) }) },
 	}
 	return nil
 }
@@ -197,6 +200,7 @@ func (n *Node) openPort() error {
 	n.group.transport, err = transport.NewRaft(n.group.mux.RaftLayer(), transport.RaftConfig{
 		Logger: raftLogger(n.log), Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor,
 		LeaderTimeout: n.integrity.rejoinLeaderTimeout, Room: n.space.AdmitFromLeader, Log: n.folder.logs,
+		Snapshots: receiver{n.folder.snapshots, n.fsm},
 	})
 	return err
 }
@@ -227,7 +231,7 @@ func (n *Node) raftConfig() *raft.Config {
 	// snapshotLoop triggers snapshots by log size, never by entry count.
 	c.SnapshotThreshold = 1 << 62
 	c.SnapshotInterval = 24 * time.Hour
-	c.TrailingLogs = n.cfg.TrailingLogs
+	c.TrailingLogs = math.MaxUint64 // cutLog truncates the log
 	c.Logger = raftLogger(n.log)
 	return c
 }

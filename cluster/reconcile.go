@@ -49,7 +49,7 @@ func (d *folder) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 			return meta.Index, nil // the state already includes this snapshot
 		}
 
-		h, err := d.snapshots.readHeader(meta.ID)
+		h, err := d.snapshots.ReadHeader(meta.ID)
 		if err != nil {
 			d.skipSnapshot(meta.ID, err)
 			continue
@@ -61,18 +61,12 @@ func (d *folder) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 			return meta.Index, nil
 		}
 
-		if err := d.snapshots.verify(meta.ID); err != nil {
+		if err := d.snapshots.Verify(d.ctx, meta.ID, nil); err != nil {
 			d.skipSnapshot(meta.ID, err)
 			continue
 		}
-		_, r, err := d.snapshots.Open(meta.ID)
-		if err != nil {
-			return 0, fmt.Errorf("open snapshot %s: %w", meta.ID, err)
-		}
-		err = d.fsm.Restore(r)
-		_ = r.Close()
-		if err != nil {
-			return 0, fmt.Errorf("restore snapshot %s at start: %w", meta.ID, err)
+		if err := d.snapshots.Restore(d.fsm, meta.ID); err != nil {
+			return 0, fmt.Errorf("restore the state at the start: %w", err)
 		}
 		d.log.Info("the state was behind the newest snapshot and was restored from it", "snapshot", meta.ID, "index", h.Index)
 		return meta.Index, nil
@@ -83,5 +77,5 @@ func (d *folder) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 // skipSnapshot hides a damaged snapshot from raft, which would otherwise treat its index as applied.
 func (d *folder) skipSnapshot(id string, err error) {
 	d.log.Warn("a snapshot is damaged; trying an older one", "snapshot", id, "error", err)
-	d.snapshots.damaged = append(d.snapshots.damaged, id)
+	d.snapshots.Hide(id)
 }

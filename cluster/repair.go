@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/logstore"
+	"github.com/keyraft/keyraft/cluster/snapshots"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/storage"
@@ -213,11 +215,7 @@ func (f *folderFacts) readLog(dir string) error {
 		}
 	}
 
-	files, err := logstore.NewSnapshots(dir, 2, logstore.Options{})
-	if err != nil {
-		return err
-	}
-	snaps := &snapshots{SnapshotStore: files, dir: filepath.Join(dir, snapshotsDir), clusterID: id.ClusterID}
+	snaps := snapshots.New(snapshots.Config{Dir: filepath.Join(dir, snapshotsDir), ClusterID: id.ClusterID})
 	all, err := snaps.List()
 	if err != nil {
 		return err
@@ -227,7 +225,7 @@ func (f *folderFacts) readLog(dir string) error {
 	f.replayable = span.FirstIndex == 1
 	for _, meta := range all {
 		f.raiseLogEnd(meta.Term, meta.Index)
-		f.replayable = f.replayable || span.FirstIndex <= meta.Index+1 && snaps.verify(meta.ID) == nil
+		f.replayable = f.replayable || span.FirstIndex <= meta.Index+1 && snaps.Verify(context.Background(), meta.ID, nil) == nil
 	}
 	return nil
 }

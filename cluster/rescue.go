@@ -55,8 +55,9 @@ func RescueData(dir string, w io.Writer, o RescueOptions) (RescueResult, error) 
 	if o.Before == 0 { // otherwise the state may have that entry already, so it is rebuilt from snapshot and log
 		names = append(names, stateDir)
 	}
+	tables := copiedTables{}
 	for _, name := range names {
-		if err := copyTree(filepath.Join(o.Scratch, name), filepath.Join(dir, name)); err != nil {
+		if err := tables.copyTree(filepath.Join(o.Scratch, name), filepath.Join(dir, name)); err != nil {
 			return RescueResult{}, fmt.Errorf("copy %s: %w", filepath.Join(dir, name), err)
 		}
 	}
@@ -151,8 +152,16 @@ func (d *folder) rescueTo(w io.Writer, out *RescueResult) error {
 	return err
 }
 
+// copiedTables holds the source and the copy of each table by its name, so that the copies share what state and snapshot share.
+type copiedTables map[string]copiedTable
+
+type copiedTable struct {
+	source os.FileInfo
+	copy   string
+}
+
 // copyTree copies a file or a folder. A missing source is not an error.
-func copyTree(to, from string) error {
+func (c copiedTables) copyTree(to, from string) error {
 	info, err := os.Stat(from)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -160,8 +169,26 @@ func copyTree(to, from string) error {
 	case err != nil:
 		return err
 	case info.IsDir():
-		return os.CopyFS(to, os.DirFS(from))
+		entries, err := os.ReadDir(from)
+		err = errors.Join(err, os.MkdirAll(to, 0o700))
+		for _, e := range entries {
+			if err == nil {
+				err = c.copyTree(filepath.Join(to, e.Name()), filepath.Join(from, e.Name()))
+			}
+		}
+		return err
 	}
+
+	if earlier, ok := c[info.Name()]; ok && os.SameFile(earlier.source, info) && os.Link(earlier.copy, to) == nil {
+		return nil
+	}
+	if storage.IsTable(info.Name()) {
+		c[info.Name()] = copiedTable{info, to}
+	}
+	return copyFile(to, from)
+}
+
+func copyFile(to, from string) error {
 	in, err := os.Open(from)
 	if err != nil {
 		return err

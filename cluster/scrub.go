@@ -5,16 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -105,7 +101,7 @@ func (sc *scrubber) scrubLog(ctx context.Context) error {
 	if err := sc.snapshotter.takeSnapshot(); err != nil {
 		return err
 	}
-	all, err := sc.folder.snapshots.listUsable()
+	all, err := sc.folder.snapshots.Usable()
 	if err != nil || len(all) == 0 || all[0].Index < damaged {
 		return errors.Join(err, fmt.Errorf("no snapshot covers the damaged entry %d", damaged))
 	}
@@ -114,12 +110,12 @@ func (sc *scrubber) scrubLog(ctx context.Context) error {
 
 // scrubSnapshots verifies every snapshot, and replaces the damaged ones with a new one.
 func (sc *scrubber) scrubSnapshots(ctx context.Context) error {
-	for _, id := range sc.folder.snapshots.listFolders() {
+	for _, id := range sc.folder.snapshots.Folders() {
 		cause := confirmFault(ctx, func() error {
-			if !slices.Contains(sc.folder.snapshots.listFolders(), id) {
-				return nil // raft has deleted it
+			if !slices.Contains(sc.folder.snapshots.Folders(), id) {
+				return nil // a newer one has replaced it
 			}
-			return sc.readSnapshot(ctx, id)
+			return sc.folder.snapshots.Verify(ctx, id, newPacer(ctx))
 		})
 		if cause == nil {
 			continue
@@ -131,7 +127,8 @@ func (sc *scrubber) scrubSnapshots(ctx context.Context) error {
 			return errors.Join(cause, err)
 		}
 		sc.noteRepair("a snapshot was damaged, so this node has taken a new one", "snapshot", id, "error", cause)
-		if err := os.RemoveAll(filepath.Join(sc.folder.snapshots.dir, id)); err != nil {
+		sc.folder.snapshots.Retire(id)
+		if err := sc.folder.snapshots.Tidy(); err != nil {
 			return err
 		}
 	}
@@ -144,11 +141,16 @@ func (sc *scrubber) replaceSnapshot(id string) error {
 	if err := sc.snapshotter.takeSnapshot(); err != nil {
 		return err
 	}
-	all, err := sc.folder.snapshots.listUsable()
+	all, err := sc.folder.snapshots.Usable()
 	if err != nil || len(all) == 0 || all[0].ID == id {
 		return errors.Join(err, errors.New("no newer snapshot can be taken before the next write"))
 	}
-	return sc.folder.findNewestSnapshot()
+	return sc.findNewestSnapshot()
+}
+
+func (sc *scrubber) findNewestSnapshot() error {
+	_, err := sc.folder.findNewestSnapshot()
+	return err
 }
 
 // confirmFault returns the error of check only if check fails twice, a second apart. The first call can meet
@@ -158,27 +160,6 @@ func confirmFault(ctx context.Context, check func() error) error {
 		return err
 	}
 	return check()
-}
-
-// readSnapshot verifies the metadata and the data of a snapshot, at a limited rate.
-func (sc *scrubber) readSnapshot(ctx context.Context, id string) error {
-	usable, err := sc.folder.snapshots.listUsable()
-	if err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(usable, func(m *raft.SnapshotMeta) bool { return m.ID == id }) {
-		if len(usable) >= 2 {
-			return nil // raft lists only the newest two, and deletes the others after its next snapshot
-		}
-		return errors.New("its metadata is damaged")
-	}
-	file, err := os.Open(filepath.Join(sc.folder.snapshots.dir, id, snapshotData))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }() // only read
-	_, _, err = fsm.InspectSnapshot(io.TeeReader(file, newPacedWriter(ctx)))
-	return err
 }
 
 func (sc *scrubber) noteRepair(message string, args ...any) {
@@ -229,14 +210,14 @@ func (sc *scrubber) keepIdentityFile(good []byte) ([]byte, error) {
 
 // keepNewestSnapshot takes a snapshot if the newest one was deleted. The next start needs that snapshot.
 func (sc *scrubber) keepNewestSnapshot(ctx context.Context) error {
-	cause := confirmFault(ctx, sc.folder.findNewestSnapshot)
+	cause := confirmFault(ctx, sc.findNewestSnapshot)
 	if cause == nil || ctx.Err() != nil || !isDamage(cause) {
 		return cause
 	}
 	if err := sc.replaceSnapshot(""); err != nil {
 		return errors.Join(cause, err)
 	}
-	sc.noteRepair("the newest snapshot was deleted, so this node has taken a new one", "error", cause)
+	sc.noteRepair("the newest snapshot was deleted or damaged, so this node has taken a new one", "error", cause)
 	return nil
 }
 

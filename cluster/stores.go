@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/keyraft/keyraft/cluster/logstore"
+	"github.com/keyraft/keyraft/cluster/snapshots"
 	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/storage"
@@ -23,67 +22,9 @@ type folder struct {
 
 	store     *logstore.Store
 	logs      *watchedLog
-	snapshots *snapshots
+	snapshots *snapshots.Store
 	adapter   *adapter
 	latch     *storage.Latch
-}
-
-// snapshots wraps raft's snapshot store. It hides snapshots found damaged at startup, because raft assumes
-// that the newest listed snapshot is applied. Its readers also carry the snapshot's raft index, which raft
-// does not pass to the FSM.
-type snapshots struct {
-	raft.SnapshotStore
-	dir       string
-	clusterID string
-	damaged   []string // ids; written before raft runs
-
-	listed, failed atomic.Bool // List was called, Open has failed; see renewSnapshotJob
-}
-
-// List returns the stored snapshots, omitting any that were found damaged at startup.
-func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
-	s.listed.Store(true)
-	return s.listUsable()
-}
-
-func (s *snapshots) listUsable() ([]*raft.SnapshotMeta, error) {
-	all, err := s.SnapshotStore.List()
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(all, func(m *raft.SnapshotMeta) bool {
-		return slices.Contains(s.damaged, m.ID) || !hasOwnName(m) || s.hasWrongSum(m.ID)
-	}), nil
-}
-
-// Open opens a snapshot for reading. The returned reader also holds the snapshot's raft index.
-func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, r, err := s.SnapshotStore.Open(id)
-	if err != nil {
-		s.failed.Store(true)
-		return nil, nil, err
-	}
-	return meta, indexed{r, meta.Index}, nil
-}
-
-type indexed struct {
-	io.ReadCloser
-	index uint64
-}
-
-// indexOf returns the raft index of an open snapshot, unwrapping r as needed. It returns 0 if the index is
-// unknown.
-func indexOf(r io.ReadCloser) uint64 {
-	for {
-		switch w := r.(type) {
-		case indexed:
-			return w.index
-		case raft.ReadCloserWrapper:
-			r = w.WrappedReadCloser()
-		default:
-			return 0
-		}
-	}
 }
 
 // watchedLog halts the node when it hits a bug in raft v1.7.2. Installing a snapshot deletes the Raft log, but

@@ -65,11 +65,13 @@ type FSM struct {
 	view  atomic.Pointer[state.View]
 	ahead *readAhead
 
-	lifecycleMu sync.Mutex // serializes Restore, Close and Kill; taken before mu
+	lifecycleMu sync.Mutex // serializes Switch, Close and Kill; taken before mu
 	swap        func(dir, name string) error
+	lastStore   atomic.Int64 // the highest number that a store has got
 
-	mu       sync.Mutex // guards db
+	mu       sync.Mutex // guards db and path
 	db       *storage.DB
+	path     string
 	replayed uint64 // raft may replay entries up to this index after Open
 	halted   atomic.Bool
 }
@@ -103,7 +105,10 @@ func Open(cfg Config) (*FSM, error) {
 		return nil, err
 	}
 
-	f.db, err = storage.Open(filepath.Join(cfg.Dir, name), f.cfg.Storage)
+	number, _ := storeNumber(name)
+	f.lastStore.Store(int64(number))
+	f.path = filepath.Join(cfg.Dir, name)
+	f.db, err = storage.Open(f.path, f.cfg.Storage)
 	if err != nil {
 		return nil, fmt.Errorf("open the state: %w", err)
 	}

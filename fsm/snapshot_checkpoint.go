@@ -20,6 +20,34 @@ func (f *FSM) Checkpoint(dir string) (Header, error) {
 	return f.linkFlushed(db, dir)
 }
 
+// ErrMoved means that later entries were flushed before a checkpoint was made.
+var ErrMoved = errors.New("the state has moved on before its checkpoint was made")
+
+// BeginCheckpoint starts to flush the state. Call it between two entries. link then makes dir a checkpoint of exactly that state, and
+// may run concurrently with Apply: a checkpoint has only what is flushed, and later entries stay in memory until a memtable is full. If
+// that happens first, link fails with ErrMoved.
+func (f *FSM) BeginCheckpoint() (link func(dir string) (Header, error), err error) {
+	if f.halted.Load() { // after a snapshot, raft would delete entries that were never applied
+		return nil, errHalted
+	}
+	db, want := f.liveStore(), headerOf(f.View())
+	flushed, err := db.AsyncFlush()
+	if err != nil {
+		return nil, fmt.Errorf("start the flush: %w", err)
+	}
+
+	return func(dir string) (Header, error) {
+		if err := db.AwaitFlush(flushed); err != nil {
+			return Header{}, err
+		}
+		got, err := f.linkFlushed(db, dir)
+		if err == nil && got != want {
+			return Header{}, errors.Join(ErrMoved, storage.Remove(f.cfg.Storage, dir))
+		}
+		return got, err
+	}, nil
+}
+
 func (f *FSM) linkFlushed(db *storage.DB, dir string) (Header, error) {
 	if err := db.Checkpoint(dir); err != nil {
 		return Header{}, err

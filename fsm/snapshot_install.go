@@ -89,55 +89,135 @@ func removeStaleStores(dir, live string) error {
 
 var errHalted = errors.New("this node has halted: start it again")
 
+// NextState is an open store with its tables in memory, which can replace the state at once. Its maker must release it in the end.
+type NextState struct {
+	fsm  *FSM
+	view *state.View
+
+	// The store that is not live: at first the new one, and after Switch the old one. FSM.lifecycleMu guards them.
+	db   *storage.DB
+	path string // "" if the folder must stay
+}
+
 // Restore atomically replaces the whole state with a snapshot. It verifies the stream and builds the new
 // store first, so an error leaves the state unchanged. A failure during the switch halts the node. It
 // must not run concurrently with Apply.
 func (f *FSM) Restore(r io.Reader) error {
-	s, err := newReader(r)
+	next, err := f.PrepareRows(r)
 	if err != nil {
 		return err
 	}
-	if s.Header.FeatureLevel > command.Level {
-		return fmt.Errorf("the snapshot has feature level %d, this binary understands %d: %w", s.Header.FeatureLevel, command.Level, command.ErrNewer)
+	defer next.Release()
+	return f.Switch(next)
+}
+
+// PrepareRows verifies a snapshot stream, and builds a store from it. It may run concurrently with Apply.
+func (f *FSM) PrepareRows(r io.Reader) (*NextState, error) {
+	s, err := newReader(r)
+	if err != nil {
+		return nil, err
+	}
+	return f.prepare(s.Header, func(path string) (*storage.DB, *state.View, error) {
+		return buildStore(path, f.cfg.Storage, s, refuseEarlierFormat)
+	})
+}
+
+// PrepareLinked is PrepareRows for the closed store in dir, whose tables it shares. It does not verify them.
+func (f *FSM) PrepareLinked(dir string, h Header) (*NextState, error) {
+	return f.prepare(h, func(path string) (*storage.DB, *state.View, error) {
+		if err := storage.LinkStore(f.cfg.Storage, dir, path); err != nil {
+			return nil, nil, err
+		}
+		return loadStore(path, f.cfg.Storage, h, refuseEarlierFormat)
+	})
+}
+
+func (f *FSM) prepare(h Header, build func(path string) (*storage.DB, *state.View, error)) (*NextState, error) {
+	if err := h.CheckLevel(); err != nil {
+		return nil, err
+	}
+	if f.halted.Load() {
+		return nil, errHalted
 	}
 
+	path := filepath.Join(f.cfg.Dir, storeName(int(f.lastStore.Add(1))))
+	err := remove(path, f.cfg.Storage)
+	next := &NextState{fsm: f, path: path}
+	if err == nil {
+		next.db, next.view, err = build(path)
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("restore: %w", err), remove(path, f.cfg.Storage))
+	}
+	return next, nil
+}
+
+// CheckLevel returns a command.ErrNewer if this binary does not understand the snapshot.
+func (h Header) CheckLevel() error {
+	if h.FeatureLevel > command.Level {
+		return fmt.Errorf("the snapshot has feature level %d, this binary understands %d: %w", h.FeatureLevel, command.Level, command.ErrNewer)
+	}
+	return nil
+}
+
+// Switch atomically replaces the whole state, in a time that does not depend on its size. An error leaves the state unchanged, and a
+// failure during the switch halts the node. Call it once for next, and not concurrently with Apply.
+func (f *FSM) Switch(next *NextState) error {
 	f.lifecycleMu.Lock()
 	defer f.lifecycleMu.Unlock()
 	if f.halted.Load() {
 		return errHalted
 	}
-
-	old, err := currentStore(f.cfg.Dir)
-	if err != nil {
-		return err
-	}
-	n, _ := storeNumber(old)
-	name := storeName(n + 1)
-	path := filepath.Join(f.cfg.Dir, name)
-	db, v, err := buildStore(path, f.cfg.Storage, s, refuseEarlierFormat)
-	if err != nil {
-		return errors.Join(fmt.Errorf("restore: %w", err), remove(path, f.cfg.Storage))
+	if next.db == nil {
+		return storage.ErrClosed
 	}
 
-	if err := f.swap(f.cfg.Dir, name); err != nil {
-		// The rename may or may not be on disk: only a fresh start can tell.
-		f.haltOnce(errors.Join(fmt.Errorf("restore: %w", err), db.CloseDirty()))
+	if err := f.swap(f.cfg.Dir, filepath.Base(next.path)); err != nil {
+		next.path = "" // the rename may or may not be on disk: only a fresh start can tell
+		f.haltOnce(fmt.Errorf("restore: %w", err))
 		return nil
 	}
 
 	f.mu.Lock()
-	before := f.db
-	f.db = db
+	f.db, next.db = next.db, f.db
+	f.path, next.path = next.path, f.path
 	f.mu.Unlock()
+	v := next.view
 	f.replayed = 0 // after a restore, a repeated index must halt rather than be skipped
 	f.view.Store(v)
 	f.cfg.Observe(v)
-
-	if err := errors.Join(before.CloseDirty(), remove(filepath.Join(f.cfg.Dir, old), f.cfg.Storage)); err != nil {
-		f.cfg.Logger.Warn("cannot remove the old store after the restore; the next start will remove it", "error", err)
-	}
 	return nil
 }
+
+// Release closes and deletes the store that is not live: the old one after Switch, and otherwise the new one. That can take long.
+func (n *NextState) Release() {
+	f := n.fsm
+	f.lifecycleMu.Lock()
+	db, path := n.db, n.path
+	n.db = nil
+	f.lifecycleMu.Unlock()
+	if db == nil {
+		return
+	}
+
+	err := db.CloseDirty()
+	if path != "" {
+		err = errors.Join(err, remove(path, f.cfg.Storage))
+	}
+	if err != nil {
+		f.cfg.Logger.Warn("cannot remove the old store after the restore; the next start will remove it", "error", err)
+	}
+}
+
+// StoreDir returns the folder of the live store.
+func (f *FSM) StoreDir() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.path
+}
+
+// IsRunning reports whether the state machine has not halted.
+func (f *FSM) IsRunning() bool { return !f.halted.Load() }
 
 // remove deletes the store at path from the configured file system.
 func remove(path string, o storage.Options) error {
@@ -156,12 +236,16 @@ func buildStore(path string, o storage.Options, s *reader, adapt func(*storage.D
 	if err := storage.BuildStore(path, o, s.eachRow); err != nil {
 		return nil, nil, err
 	}
+	return loadStore(path, o, s.Header, adapt)
+}
 
+// loadStore opens the store at path, and checks that its rows agree with the header.
+func loadStore(path string, o storage.Options, h Header, adapt func(*storage.DB) error) (*storage.DB, *state.View, error) {
 	db, err := storage.Open(path, o)
 	if err != nil {
 		return nil, nil, err
 	}
-	if s.Header.FeatureLevel <= 1 {
+	if h.FeatureLevel <= 1 {
 		if err := adapt(db); err != nil {
 			return nil, nil, errors.Join(err, db.CloseDirty())
 		}
@@ -173,9 +257,9 @@ func buildStore(path string, o storage.Options, s *reader, adapt func(*storage.D
 	}
 
 	rows := headerOf(v)
-	rows.TakenAt = s.Header.TakenAt // the only header field that is not stored in a row
-	if rows != s.Header {
-		err := fmt.Errorf("%w: its header says %+v, its rows say %+v", ErrSnapshot, s.Header, rows)
+	rows.TakenAt = h.TakenAt // the only header field that is not stored in a row
+	if rows != h {
+		err := fmt.Errorf("%w: its header says %+v, its rows say %+v", ErrSnapshot, h, rows)
 		return nil, nil, errors.Join(err, db.CloseDirty())
 	}
 	return db, v, nil

@@ -74,6 +74,9 @@ func LinkStore(o Options, from, to string) error {
 	return syncDir(fs, to)
 }
 
+// MakeDir durably creates dir and any missing parents, for their owner alone.
+func MakeDir(fs vfs.FS, dir string) error { return makeDir(fs, dir) }
+
 // Remove deletes a file or a folder from the file system of o.
 func Remove(o Options, path string) error { return o.withDefaults().FS.RemoveAll(path) }
 

@@ -310,6 +310,11 @@ func (d *DB) Flush() error {
 	if err != nil {
 		return err
 	}
+	return d.AwaitFlush(flushed)
+}
+
+// AwaitFlush waits for the channel from AsyncFlush. It fails if the store breaks or is closed before.
+func (d *DB) AwaitFlush(flushed <-chan struct{}) error {
 	select {
 	case <-flushed:
 		return d.faults.latch.Err()

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"sync/atomic"
@@ -93,7 +95,11 @@ func (f *latchFS) Link(oldname, newname string) error {
 	if err := f.checkWritable(); err != nil {
 		return err
 	}
-	return f.FS.Link(oldname, newname)
+	err := f.FS.Link(oldname, newname)
+	if errors.Is(err, os.ErrPermission) { // some file systems say so for every link, and Pebble would then not copy the file instead
+		return fmt.Errorf("%w: %v", errors.ErrUnsupported, err)
+	}
+	return err
 }
 
 func (f *latchFS) Remove(name string) error {

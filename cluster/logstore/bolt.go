@@ -24,18 +24,45 @@ const firstTransaction = 1
 
 // boltEngine is raft-boltdb with checksums for the term and the vote, and a stamp after each write.
 type boltEngine struct {
-	*raftboltdb.BoltStore
 	stampFile *os.File // nil if it could not be created, as on a full disk
 
-	mu    sync.Mutex
+	mu    sync.Mutex // held by each write
 	stamp stamp
+
+	swapping sync.RWMutex // held by each read; Store.Shrink changes the next two while it holds both locks
+	bolt     *raftboltdb.BoltStore
+	file     os.FileInfo // of the open file; nil if unknown
+}
+
+func (e *boltEngine) FirstIndex() (uint64, error) {
+	e.swapping.RLock()
+	defer e.swapping.RUnlock()
+	return e.bolt.FirstIndex()
+}
+
+func (e *boltEngine) LastIndex() (uint64, error) {
+	e.swapping.RLock()
+	defer e.swapping.RUnlock()
+	return e.bolt.LastIndex()
+}
+
+func (e *boltEngine) GetLog(index uint64, into *raft.Log) error {
+	e.swapping.RLock()
+	defer e.swapping.RUnlock()
+	return e.bolt.GetLog(index, into)
+}
+
+func (e *boltEngine) Stats() bbolt.Stats {
+	e.swapping.RLock()
+	defer e.swapping.RUnlock()
+	return e.bolt.Stats()
 }
 
 // update calls write, which must commit one transaction.
 func (e *boltEngine) update(write func() error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := e.stamp.check(e.BoltStore); err != nil { // the new stamp would hide the damage
+	if err := e.stamp.check(e.bolt); err != nil { // the new stamp would hide the damage
 		return err
 	}
 	if err := write(); err != nil {
@@ -46,7 +73,7 @@ func (e *boltEngine) update(write func() error) error {
 }
 
 func (e *boltEngine) advanceStamp() {
-	e.stamp = stamp{e.stamp.transaction + 1, sumEnds(e.BoltStore)}
+	e.stamp = stamp{e.stamp.transaction + 1, sumEnds(e.bolt)}
 	_, _ = e.stampFile.WriteAt(e.stamp.encode(), 0) // the write itself is safe without it
 }
 
@@ -54,19 +81,21 @@ func (e *boltEngine) Close() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	_ = e.stampFile.Close()
-	return e.BoltStore.Close()
+	return e.bolt.Close()
 }
 
+func (e *boltEngine) StoreLog(entry *raft.Log) error { return e.StoreLogs([]*raft.Log{entry}) }
+
 func (e *boltEngine) StoreLogs(entries []*raft.Log) error {
-	return e.update(func() error { return e.BoltStore.StoreLogs(entries) })
+	return e.update(func() error { return e.bolt.StoreLogs(entries) })
 }
 
 func (e *boltEngine) DeleteRange(low, high uint64) error {
-	return e.update(func() error { return e.BoltStore.DeleteRange(low, high) })
+	return e.update(func() error { return e.bolt.DeleteRange(low, high) })
 }
 
 func (e *boltEngine) Set(key, value []byte) error {
-	return e.update(func() error { return e.BoltStore.Set(key, withChecksum(key, value)) })
+	return e.update(func() error { return e.bolt.Set(key, withChecksum(key, value)) })
 }
 
 func (e *boltEngine) SetUint64(key []byte, value uint64) error {
@@ -75,7 +104,9 @@ func (e *boltEngine) SetUint64(key []byte, value uint64) error {
 
 // Get verifies and removes the checksum.
 func (e *boltEngine) Get(key []byte) ([]byte, error) {
-	stored, err := e.BoltStore.Get(key)
+	e.swapping.RLock()
+	defer e.swapping.RUnlock()
+	stored, err := e.bolt.Get(key)
 	if err != nil || !isVoteKey(key) {
 		return stored, err
 	}
@@ -123,22 +154,11 @@ func openBolt(path string, o Options) (*boltEngine, error) {
 
 	e := &boltEngine{stamp: stamp{transaction: transaction}}
 	err = withFile(func(open openFile) (err error) {
-		e.BoltStore, err = raftboltdb.New(raftboltdb.Options{
-			Path:                    path,
-			MsgpackUseNewTimeFormat: true,
-			NoSync:                  o.UnsafeNoSync,
-			BoltOptions: &bbolt.Options{
-				Timeout:        lockWait,
-				NoFreelistSync: true,                  // avoids writing the freelist with each commit
-				FreelistType:   bbolt.FreelistMapType, // stays fast when there are many free pages
-				NoGrowSync:     o.UnsafeNoSync,
-				OpenFile:       open,
-			},
-		})
-		if err != nil {
+		if e.bolt, err = newBolt(path, o, open); err != nil {
 			return err
 		}
 
+		e.file, _ = os.Stat(path)
 		e.stampFile, _ = os.OpenFile(path+StampSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err := catchPanics(func() error { e.advanceStamp(); return nil }); err != nil { // New has committed once
 			return errors.Join(err, e.Close())
@@ -149,6 +169,22 @@ func openBolt(path string, o Options) (*boltEngine, error) {
 		return nil, openError(path, err)
 	}
 	return e, nil
+}
+
+// newBolt opens or creates a file for writing, which commits one transaction.
+func newBolt(path string, o Options, open openFile) (*raftboltdb.BoltStore, error) {
+	return raftboltdb.New(raftboltdb.Options{
+		Path:                    path,
+		MsgpackUseNewTimeFormat: true,
+		NoSync:                  o.UnsafeNoSync,
+		BoltOptions: &bbolt.Options{
+			Timeout:        lockWait,
+			NoFreelistSync: true,                  // avoids writing the freelist with each commit
+			FreelistType:   bbolt.FreelistMapType, // stays fast when there are many free pages
+			NoGrowSync:     o.UnsafeNoSync,
+			OpenFile:       open,
+		},
+	})
 }
 
 // verifyStamp compares the log with its stamp, unless that is older than the log's last transaction.

@@ -339,7 +339,7 @@ func TestAStampMayLagBehindTheLog(t *testing.T) {
 	s := openStore(t, path, Options{})
 	appendEach(t, s, 1, 2, 1)
 	entry := newLogEntries(3, 3, 1)[0]
-	require.NoError(t, errors.Join(seal(entry), s.engine.(*boltEngine).BoltStore.StoreLogs([]*raft.Log{entry})))
+	require.NoError(t, errors.Join(seal(entry), s.engine.(*boltEngine).bolt.StoreLogs([]*raft.Log{entry})))
 	require.NoError(t, openAndVerify(t, copyStore(t, path), 1, 3))
 }
 

@@ -25,11 +25,17 @@ func EachCommand(path string, fn func(entry []byte) error) error {
 			return err
 		}
 		defer func() { _ = store.Close() }() // only read
-		return eachCommand(store, fn)
+		return eachEntry(store, func(entry *raft.Log) error {
+			if entry.Type != raft.LogCommand {
+				return nil
+			}
+			return fn(entry.Data)
+		})
 	})
 }
 
-func eachCommand(store raft.LogStore, fn func(entry []byte) error) error {
+// eachEntry calls fn with each entry, once that is verified.
+func eachEntry(store raft.LogStore, fn func(*raft.Log) error) error {
 	first, errFirst := store.FirstIndex()
 	last, errLast := store.LastIndex()
 	if err := errors.Join(errFirst, errLast); err != nil {
@@ -44,10 +50,7 @@ func eachCommand(store raft.LogStore, fn func(entry []byte) error) error {
 		if err := check(&entry); err != nil {
 			return err
 		}
-		if entry.Type != raft.LogCommand {
-			continue
-		}
-		if err := fn(entry.Data); err != nil {
+		if err := fn(&entry); err != nil {
 			return err
 		}
 	}

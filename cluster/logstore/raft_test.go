@@ -92,7 +92,7 @@ func startCluster(t *testing.T, n int) []*testNode {
 		dir := t.TempDir()
 		o := Options{Fatal: nd.fatal.call, Stall: 2 * time.Second, CacheEntries: 8}
 		nd.store, nd.fault = openFaulty(t, dir+"/log.db", o)
-		snapshots, err := NewSnapshots(dir, 1, o)
+		snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, 1, hclog.NewNullLogger())
 		require.NoError(t, err)
 
 		c := raft.DefaultConfig()

@@ -50,11 +50,13 @@ func (s *Store) readOwner(want string) (found bool, err error) {
 // IsFileGone reports whether the open file was deleted or replaced. Writes to such a file succeed, but the
 // next start does not find them.
 func (s *Store) IsFileGone() bool {
+	s.bolt.swapping.RLock()
+	defer s.bolt.swapping.RUnlock()
 	now, err := os.Stat(s.path)
 	if err != nil {
 		return errors.Is(err, os.ErrNotExist)
 	}
-	return s.file != nil && !os.SameFile(now, s.file)
+	return s.bolt.file != nil && !os.SameFile(now, s.bolt.file)
 }
 
 // Scrub reads the entries up to the given index, without the cache, and returns the index of the last damaged

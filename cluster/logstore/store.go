@@ -1,5 +1,5 @@
-// Package logstore stores a node's Raft log, vote and snapshots. It wraps raft-boltdb and
-// raft's file snapshot store, so that a bad disk stops the node instead of harming the cluster.
+// Package logstore stores a node's Raft log and vote. It wraps raft-boltdb, so that a bad disk stops the node instead of harming the
+// cluster.
 //
 // One bbolt file holds the entries, the term and the vote (ADR 14).
 //
@@ -29,7 +29,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
@@ -47,17 +46,16 @@ const (
 	haltWait     = 10 * time.Second // see Store.blockIfBroken
 )
 
-// Options configures the Raft log and snapshot stores. The zero value is usable.
+// Options configures the Raft log. The zero value is usable.
 type Options struct {
 	Fatal func(error)    // called once when the disk failed or hung; unused when Latch is given
 	Latch *storage.Latch // shared by all durable stores of the node; nil creates a new latch
 	Stall time.Duration  // a slower write trips the latch; 0: 10 s
-	// Observe runs after each operation, for a histogram: store_logs, get_log, delete_range, set, get,
-	// snapshot_write, snapshot_close. It may be nil.
+	// Observe runs after each operation, for a histogram: store_logs, get_log, delete_range, set, get, shrink.
+	// It may be nil.
 	Observe      func(op string, d time.Duration)
 	Fault        func(op string) error // optional test hook, called before each write
 	CacheEntries int                   // recent entries kept in memory; 0: 1,024
-	Logger       hclog.Logger          // for the file snapshot store; nil discards logs
 	Salvage      bool                  // opens a log that may have lost its last writes; no node may vote with it
 	UnsafeNoSync bool                  // for tests: entries and votes survive the process, but not a power failure
 }
@@ -74,9 +72,6 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Observe == nil {
 		o.Observe = func(string, time.Duration) {}
 	}
-	if o.Logger == nil {
-		o.Logger = hclog.NewNullLogger()
-	}
 	return o, o.Latch.Err()
 }
 
@@ -92,7 +87,7 @@ type engine interface {
 type Store struct {
 	engine engine
 	path   string
-	file   os.FileInfo // of the open file; nil if unknown
+	bolt   *boltEngine // what engine wraps
 	opts   Options
 	log    *log
 	closed atomic.Bool
@@ -118,9 +113,8 @@ func Open(path string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{engine: bolt, path: path, opts: o, halt: haltWait, end: make(chan struct{})}
+	s := &Store{engine: bolt, bolt: bolt, path: path, opts: o, halt: haltWait, end: make(chan struct{})}
 	s.log = &log{s: s}
-	s.file, _ = os.Stat(path)
 	return s, nil
 }
 
@@ -193,7 +187,7 @@ func (s *Store) read(op string, do func() error, expected ...error) error {
 
 func (s *Store) observeDuration(op string, start time.Time) { s.opts.Observe(op, time.Since(start)) }
 
-// Stats describes the file of the Raft log. The file never shrinks, but its free pages are reused.
+// Stats describes the file of the Raft log. Its free pages are reused, and only Shrink gives them back.
 type Stats struct {
 	FileBytes  int64
 	FreeBytes  int64

@@ -446,7 +446,5 @@ func TestOptionsAreChecked(t *testing.T) {
 	for name, o := range map[string]Options{"stall": {Stall: -1}, "cache": {CacheEntries: -1}} {
 		_, err := Open(filepath.Join(t.TempDir(), "log.db"), o)
 		assert.Error(t, err, "%s: a negative value was taken", name)
-		_, err = NewSnapshots(t.TempDir(), 1, o)
-		assert.Error(t, err, "%s: a negative value was taken for snapshots", name)
 	}
 }

@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,7 +23,7 @@ func (t *RaftTransport) Consumer() <-chan raft.RPC { return t.out }
 
 // Close closes the transport and its stream layer. It can be called more than once.
 func (t *RaftTransport) Close() error {
-	t.closing.Do(func() { close(t.done) })
+	t.cancel()
 	t.notices.close()
 	err := errors.Join(t.side.Close(), t.NetworkTransport.Close())
 	t.wg.Wait()
@@ -42,14 +43,14 @@ func (t *RaftTransport) forwardRPCs() {
 				t.contacts.note(string(req.ID))
 			}
 
-			if t.answerTermQuery(rpc) || t.skipKnownSnapshot(rpc) {
+			if t.answerTermQuery(rpc) {
 				continue
 			}
-			if t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {
+			if t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseEntries(rpc) {
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-				t.wg.Go(func() { t.trackInstall(rpc) })
+				t.wg.Go(func() { t.receiveRows(rpc) })
 				continue
 			}
 
@@ -93,25 +94,22 @@ func (i *install) isFrom(req *raft.AppendEntriesRequest) bool {
 	return sameLeader && len(req.Entries) == 0 && namesNoEntry
 }
 
-// trackInstall passes an InstallSnapshot RPC to raft and sets t.installing until raft responds.
-func (t *RaftTransport) trackInstall(rpc raft.RPC) {
-	req := rpc.Command.(*raft.InstallSnapshotRequest)
+// trackInstall passes a snapshot to raft, and sets t.installing until raft responds.
+func (t *RaftTransport) trackInstall(req *raft.InstallSnapshotRequest, data io.Reader) raft.RPCResponse {
 	answered := make(chan raft.RPCResponse, 1)
-	inner := raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answered}
 	select {
-	case t.out <- inner:
+	case t.out <- raft.RPC{Command: req, Reader: data, RespChan: answered}:
 	case <-t.done:
-		rpc.Respond(nil, raft.ErrTransportShutdown)
-		return
+		return raft.RPCResponse{Error: raft.ErrTransportShutdown}
 	}
+
 	current := &install{term: req.Term, leader: bytes.Clone(req.Addr)}
 	t.installing.Store(current)
+	defer t.installing.CompareAndSwap(current, nil)
 	select {
-	case a := <-answered:
-		t.installing.CompareAndSwap(current, nil)
-		rpc.RespChan <- a
+	case answer := <-answered:
+		return answer
 	case <-t.done:
-		t.installing.CompareAndSwap(current, nil)
-		rpc.Respond(nil, raft.ErrTransportShutdown)
+		return raft.RPCResponse{Error: raft.ErrTransportShutdown}
 	}
 }

@@ -11,14 +11,16 @@ import (
 
 // HasRaftConnFrom reports whether a Raft connection that the given node has opened is still open. A leader keeps one to each
 // follower, and the kernel closes them all when its process ends.
-func (m *Mux) HasRaftConnFrom(node string) bool {
+func (m *Mux) HasRaftConnFrom(node string) bool { return len(m.raftConnsFrom(node)) > 0 }
+
+func (m *Mux) raftConnsFrom(node string) (conns []*conn) {
 	for _, c := range m.peerConns() {
 		accepted := c.usage == x509.ExtKeyUsageClientAuth
 		if accepted && c.peer.NodeID == node && c.ConnectionState().NegotiatedProtocol == protoRaft {
-			return true
+			conns = append(conns, c)
 		}
 	}
-	return false
+	return conns
 }
 
 // StandForElection gives this node's own Raft a TimeoutNow request (Ongaro's thesis, section 3.10). The node skips the pre-vote, and

@@ -1,6 +1,6 @@
 // Package transport multiplexes traffic between nodes on one TLS 1.3 port. ALPN selects the protocol:
-// "keyraft-raft/1" for raft, "h2" for gRPC, and "keyraft-join/1" for nodes without a certificate. Other
-// connections are closed. This includes an empty protocol, which Go's TLS allows for http/1.1 clients of an
+// "keyraft-raft/1" for raft, "keyraft-snapshot/1" for the files of a snapshot, "h2" for gRPC, and "keyraft-join/1" for nodes without
+// a certificate. Other connections are closed. This includes an empty protocol, which Go's TLS allows for http/1.1 clients of an
 // h2 server.
 //
 // Peers pass two checks. The certificate must come from this cluster's CA and name this cluster, and
@@ -38,6 +38,8 @@ const (
 	protoRaft = "keyraft-raft/1"
 	protoGRPC = "h2" // grpc-go refuses a TLS peer with any other
 	protoJoin = "keyraft-join/1"
+
+	protoSnapshot = "keyraft-snapshot/1"
 )
 
 const (
@@ -95,7 +97,7 @@ type Mux struct {
 	names     *names
 	warn      *rate.Limiter // stops unauthenticated callers from flooding the log
 
-	raft, grpc, join *queue
+	raft, grpc, join, snapshots *queue
 
 	wg   sync.WaitGroup // accept loop and handshakes
 	done chan struct{}
@@ -188,7 +190,7 @@ func serve(cfg Config, listener net.Listener) (*Mux, error) {
 	m := &Mux{
 		cfg: cfg, listener: listener, advertise: advertise, names: newNames(cfg.Lookup),
 		warn: rate.NewLimiter(5, 20),
-		raft: newQueue(advertise), grpc: newQueue(advertise), join: newQueue(advertise),
+		raft: newQueue(advertise), grpc: newQueue(advertise), join: newQueue(advertise), snapshots: newQueue(advertise),
 		done:  make(chan struct{}),
 		conns: make(map[*conn]struct{}), unknown: make(map[netip.Addr]int),
 	}
@@ -268,7 +270,7 @@ func (m *Mux) Close() error {
 		close(m.done)
 		m.names.stop()
 		err = m.listener.Close()
-		for _, q := range []*queue{m.raft, m.grpc, m.join} {
+		for _, q := range []*queue{m.raft, m.grpc, m.join, m.snapshots} {
 			_ = q.Close()
 		}
 	}
@@ -354,6 +356,8 @@ func (m *Mux) routeConn(c *conn) (*queue, error) {
 		return m.raft, m.authorizeConn(c)
 	case protoGRPC:
 		return m.grpc, m.authorizeConn(c)
+	case protoSnapshot:
+		return m.snapshots, m.authorizeConn(c)
 	case protoJoin:
 		return m.join, c.SetDeadline(time.Now().Add(joinTimeout))
 	default:

@@ -26,7 +26,8 @@ type follower struct {
 	matched raft.AppendEntriesRequest // names the last entry that is at the node or in pipe; zero if that is unknown
 	told    uint64                    // highest commit index that was sent to the node
 	wanted  uint64                    // highest index that somebody waits for at the node
-	sending bool                      // a goroutine runs sendNotices
+	need    Need
+	sending bool // a goroutine runs sendNotices
 }
 
 // AnnounceCommit tells the node id without delay that the log is committed up to index. If that node lacks
@@ -75,6 +76,7 @@ func (t *RaftTransport) endAppend(f *follower, target raft.ServerAddress, pipe *
 	f.target = target
 	f.pipe = pipe
 	f.matched = emptyAppendAfter(req)
+	f.need.advance(f.matched.PrevLogEntry, req.LeaderCommitIndex)
 	f.told = min(req.LeaderCommitIndex, f.matched.PrevLogEntry)
 	t.startNotices(f)
 }

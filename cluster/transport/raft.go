@@ -37,7 +37,7 @@ func (l raftLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.C
 // Close unblocks Accept and closes all raft connections. Raft's own transport would leave open the
 // connections that it is reading from.
 func (l raftLayer) Close() error {
-	err := l.queue.Close()
+	err := errors.Join(l.queue.Close(), l.mux.snapshots.Close())
 	for _, c := range l.mux.peerConns() {
 		if c.ConnectionState().NegotiatedProtocol == protoRaft {
 			c.forceClose()
@@ -51,7 +51,7 @@ type RaftConfig struct {
 	Logger hclog.Logger // nil: nothing is logged
 	// MaxPool is how many idle connections are kept to each peer; 0 means 3.
 	MaxPool int
-	// Timeout limits each RPC and is scaled by size for snapshots; 0 means 10 s.
+	// Timeout limits each RPC, and each wait for a part of a snapshot; 0 means 10 s.
 	Timeout time.Duration
 	// Addresses, when set, turns a server id into its present address.
 	Addresses raft.ServerAddressProvider
@@ -62,10 +62,12 @@ type RaftConfig struct {
 	// LeaderTimeout, when set, returns after how much silence a leader counts as lost, or 0 to leave that to
 	// raft. Set it for a node whose own heartbeat timeout never ends. It must be safe for concurrent use.
 	LeaderTimeout func() time.Duration
-	// Room, when set, refuses entries and snapshots before raft stores them.
+	// Room, when set, refuses entries, and snapshots in raft's own stream, before they are stored.
 	Room Room
 	// Log, when set, is raft's log. The transport then spares it a snapshot whose last entry it has.
 	Log raft.LogStore
+	// Snapshots, when set, receives snapshots once Attach has been called. Otherwise they are held in memory.
+	Snapshots Snapshots
 }
 
 // RaftTransport is raft's network transport without the heartbeat fast path. That path races with the
@@ -101,8 +103,14 @@ type RaftTransport struct {
 	entries    raft.LogStore
 	raft       atomic.Pointer[raft.Raft] // nil before Attach
 	installing atomic.Pointer[install]
-	done       chan struct{}
-	closing    sync.Once
+	snapshots  Snapshots
+	mux        *Mux          // nil unless the stream layer is a Mux's
+	patience   time.Duration // RaftConfig.Timeout
+	attached   chan struct{}
+	attach     func()
+	ctx        context.Context // ends with Close
+	cancel     context.CancelFunc
+	done       <-chan struct{} // of ctx
 	wg         sync.WaitGroup
 }
 
@@ -138,7 +146,8 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 		Timeout:                 cfg.Timeout,
 		MsgpackUseNewTimeFormat: true,
 	}
-	t := &RaftTransport{out: make(chan raft.RPC), done: make(chan struct{}), NetworkTransport: raft.NewNetworkTransportWithConfig(&network)}
+	t := &RaftTransport{out: make(chan raft.RPC), attached: make(chan struct{})}
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&network)
 	network.Stream = dialOnly{layer, make(chan struct{})}
 	t.side = raft.NewNetworkTransportWithConfig(&network)
 
@@ -148,6 +157,19 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	t.timeout = cfg.LeaderTimeout
 	t.room = cfg.Room
 	t.entries = cfg.Log
+	t.patience = cfg.Timeout
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.done = t.ctx.Done()
+
+	t.attach = sync.OnceFunc(func() { close(t.attached) })
+	if t.snapshots = cfg.Snapshots; t.snapshots == nil {
+		t.snapshots = inMemory("")
+		t.attach()
+	}
+	if own, ok := layer.(raftLayer); ok {
+		t.mux = own.mux
+		t.wg.Go(t.acceptFiles)
+	}
 
 	t.wg.Go(t.forwardRPCs)
 	return t, nil

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"io"
 	"strings"
 	"time"
 
@@ -83,20 +82,6 @@ func (t *RaftTransport) RequestPreVote(
 		return err
 	}
 	return t.retryClosed(func() error { return t.NetworkTransport.RequestPreVote(id, at, req, resp) })
-}
-
-// InstallSnapshot sends a snapshot to the node id.
-func (t *RaftTransport) InstallSnapshot(
-	id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
-) error {
-	at, err := t.routeTo(id, at)
-	if err != nil {
-		return err
-	}
-	t.sends.begin()
-	err = t.NetworkTransport.InstallSnapshot(id, at, req, resp, data)
-	t.sends.end(err == nil && resp.Success)
-	return err
 }
 
 // TimeoutNow tells the node id to start an election.

@@ -1,14 +1,16 @@
 package transport
 
 import (
-	"io"
 	"strconv"
 
 	"github.com/hashicorp/raft"
 )
 
 // Attach gives the transport the raft instance that it serves. Call it once, after raft.NewRaft.
-func (t *RaftTransport) Attach(r *raft.Raft) { t.raft.Store(r) }
+func (t *RaftTransport) Attach(r *raft.Raft) {
+	t.raft.Store(r)
+	t.attach()
+}
 
 // matchSnapshotEnd performs the consistency check of an append (Raft paper, §5.3 and §7) if the previous entry
 // is the last entry of this node's snapshot. It then clears the previous index, so that raft skips its own check.
@@ -23,33 +25,34 @@ func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 		return
 	}
 
-	stats := r.Stats()
-	index, term := strconv.FormatUint(req.PrevLogEntry, 10), strconv.FormatUint(req.PrevLogTerm, 10)
-	if stats["last_snapshot_index"] == index && stats["last_snapshot_term"] == term {
+	if endsSnapshot(r, req.PrevLogEntry, req.PrevLogTerm) {
 		req.PrevLogEntry = 0
 		req.PrevLogTerm = 0
 	}
 }
 
-// skipKnownSnapshot accepts a snapshot without installing it if the log has its last entry (Raft paper, figure 13, step 6). It reports
-// whether it has answered.
+// endsSnapshot reports whether the entry is the last one in raft's newest snapshot.
+func endsSnapshot(r *raft.Raft, index, term uint64) bool {
+	stats := r.Stats()
+	return stats["last_snapshot_index"] == strconv.FormatUint(index, 10) && stats["last_snapshot_term"] == strconv.FormatUint(term, 10)
+}
+
+// answerNeedless returns the answer to a snapshot that need not be received. It refuses one from an earlier term, and accepts one whose
+// last entry this node has (Raft paper, figure 13, steps 1 and 6).
 //
 // Raft v1.7.2 would delete the later entries too, which this node has acknowledged. Its leader sends such a snapshot to a member that
 // was removed and has joined again, because it still retries the replication to the removed one.
-func (t *RaftTransport) skipKnownSnapshot(rpc raft.RPC) bool {
-	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)
+func (t *RaftTransport) answerNeedless(req *raft.InstallSnapshotRequest) (_ raft.RPCResponse, isNeedless bool) {
 	r := t.raft.Load()
-	if !ok || r == nil || t.entries == nil {
-		return false
+	if r == nil || t.entries == nil {
+		return raft.RPCResponse{}, false
 	}
+
 	var last raft.Log
-	if req.Term != r.CurrentTerm() || t.entries.GetLog(req.LastLogIndex, &last) != nil || last.Term != req.LastLogTerm {
-		return false
-	}
-	t.wg.Go(func() {
-		_, err := io.Copy(io.Discard, rpc.Reader) // the leader reads the answer only after it has sent everything
-		header := raft.RPCHeader{ProtocolVersion: req.ProtocolVersion}
-		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: r.CurrentTerm() == req.Term}, err)
-	})
-	return true
+	isKnown := t.entries.GetLog(req.LastLogIndex, &last) == nil && last.Term == req.LastLogTerm ||
+		endsSnapshot(r, req.LastLogIndex, req.LastLogTerm)
+	term := r.CurrentTerm()
+	header := raft.RPCHeader{ProtocolVersion: req.ProtocolVersion}
+	answer := &raft.InstallSnapshotResponse{RPCHeader: header, Term: term, Success: term == req.Term}
+	return raft.RPCResponse{Response: answer}, term > req.Term || term == req.Term && isKnown
 }

@@ -16,7 +16,7 @@ import (
 // unless the client offers only the join protocol.
 func (m *Mux) serverConfig() *tls.Config {
 	peers := m.baseConfig()
-	peers.NextProtos = []string{protoRaft, protoGRPC}
+	peers.NextProtos = []string{protoRaft, protoGRPC, protoSnapshot}
 	peers.ClientAuth = tls.RequireAnyClientCert // verified by VerifyConnection, by the same code as on dialling
 	peers.VerifyConnection = func(cs tls.ConnectionState) error { return m.verify(cs, x509.ExtKeyUsageClientAuth, "") }
 	join := m.baseConfig()

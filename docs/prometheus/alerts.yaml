@@ -284,7 +284,7 @@ groups:
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftDataNotCompared.md
 
       - alert: KeyraftSnapshotsFail
-        # A snapshot is due at raft.snapshot_log (64 MiB) or half the state size. The threshold is four times as high.
+        # A snapshot is due at raft.snapshot_log (16 MiB), and below feature level 3 at half the state size if that is more.
         expr: keyraft_log_since_snapshot_bytes > 268435456 and keyraft_log_since_snapshot_bytes > 2 * keyraft_store_disk_bytes
         for: 30m
         labels: {severity: warning}

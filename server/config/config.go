@@ -189,8 +189,8 @@ type Raft struct {
 	HeartbeatTimeout time.Duration `key:"heartbeat_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a follower waits without contact from the leader before it starts an election. With timing set to lan, the default is 200ms, and with wan 2s."`
 	ElectionTimeout  time.Duration `key:"election_timeout" default:"1s" min:"50ms" max:"1m" help:"How long a node waits for votes in an election. election_timeout must be at least heartbeat_timeout. With timing set to lan, the default is 200ms, and with wan 2s."`
 	DeadVoterTimeout time.Duration `key:"dead_voter_timeout" default:"5m" help:"How long a voter may be silent before the leader removes it from the quorum. The node stays a member, and votes again when it returns. Three voters always remain. The timeout is at least 5s; the value 0 lets dead voters keep their votes."`
-	SnapshotLog      Bytes         `key:"snapshot_log" default:"64MiB" min:"1MiB" max:"1TiB" help:"Amount of new Raft log data that triggers a snapshot. If the database is more than twice as large as snapshot_log, the log may grow to half the database's size instead."`
-	TrailingLogs     int           `key:"trailing_logs" default:"4096" min:"0" max:"100000000" help:"Number of log entries kept after a snapshot, so that a slow follower can catch up without the snapshot."`
+	SnapshotLog      Bytes         `key:"snapshot_log" default:"16MiB" min:"1MiB" max:"1TiB" help:"Amount of new Raft log data that triggers a snapshot. Below feature level 3, a snapshot rewrites the database, so the log may grow to half the database's size instead."`
+	TrailingLogs     int           `key:"trailing_logs" default:"4096" min:"0" max:"100000000" help:"Number of log entries kept after a snapshot, so that a slow follower can catch up without the snapshot. From feature level 3, they take at most about snapshot_log, and the leader keeps more while a follower needs them."`
 }
 
 // Gateway is the configuration of the reference gateway (`keyraft gateway`).

@@ -87,10 +87,10 @@ var forEveryPackage = []string{
 
 // libraryOwners maps each restricted library to the packages that may import it.
 var libraryOwners = map[string][]string{
-	"github.com/hashicorp/raft":        {"cluster", "cluster/transport", "cluster/logstore", "test/testutil/testcluster"},
+	"github.com/hashicorp/raft":        {"cluster", "cluster/transport", "cluster/logstore", "cluster/snapshots", "test/testutil/testcluster"},
 	"github.com/hashicorp/raft-boltdb": {"cluster/logstore"},
 	"go.etcd.io/bbolt":                 {"cluster/logstore"},
-	"github.com/cockroachdb/pebble":    {"storage", "test/sim", "test/testutil/testnode", "test/testutil/apitest"},
+	"github.com/cockroachdb/pebble":    {"storage", "cluster/snapshots", "test/sim", "test/testutil/testnode", "test/testutil/apitest"},
 	"github.com/cockroachdb/errors":    {"storage"},
 	"github.com/hashicorp/memberlist":  {"internal/net/gossip"},
 	"github.com/valyala/fasthttp": {"httpapi", "httpapi/access", "httpapi/wso2", "httpapi/devapi", "httpapi/oauthapi",

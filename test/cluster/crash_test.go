@@ -42,14 +42,14 @@ func snapshot(t *testing.T, n *testcluster.Node) {
 
 func TestANewNodeInstallsTheStateInsteadOfReplayingALongLog(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, level uint32) {
 		var applied atomic.Int64
 		count := func(node string, _ uint64) {
 			if node == "x1" {
 				applied.Add(1)
 			}
 		}
-		c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 50, LogBytes: 256 << 10, BeforeApply: count})
+		c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: 50, LogBytes: 256 << 10, BeforeApply: count})
 		revokeMany(t, c.Nodes()[0], "long", 200)
 
 		assertRevokedAt(t, c.JoinNode("x1", false), "long-3")
@@ -61,8 +61,8 @@ func TestANewNodeInstallsTheStateInsteadOfReplayingALongLog(t *testing.T) {
 // TestCompactedEntriesSurviveACrash checks that entries compacted after a snapshot are durable in the state.
 func TestCompactedEntriesSurviveACrash(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
-		c := testcluster.StartWith(t, 1, shortLog)
+	atBothLevels(t, func(t *testing.T, level uint32) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: 1})
 		n := c.Nodes()[0]
 		revokeMany(t, n, "before", 40)
 		snapshot(t, n)
@@ -82,8 +82,8 @@ func TestCompactedEntriesSurviveACrash(t *testing.T) {
 // must restore it without losing entries.
 func TestCrashBeforeTheSwapLosesNoEntry(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
-		c := testcluster.StartWith(t, 3, shortLog)
+	atBothLevels(t, func(t *testing.T, level uint32) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Level: level, Trailing: 1})
 		n := c.Followers()[0]
 		revokeMany(t, c.AwaitLeader(), "k7", 30)
 		assertRevokedAt(t, n, "k7-29")
@@ -103,8 +103,8 @@ func TestCrashBeforeTheSwapLosesNoEntry(t *testing.T) {
 // node, and that nothing is applied twice after a restart.
 func TestRestoreThatFailsBehindTheSwapEndsTheNode(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
-		c := testcluster.StartWith(t, 3, shortLog)
+	atBothLevels(t, func(t *testing.T, level uint32) {
+		c := testcluster.StartWith(t, 3, testcluster.Options{Level: level, Trailing: 1})
 		leader, n := c.AwaitLeader(), c.Followers()[0]
 		n.Stop()
 		revokeMany(t, leader, "k9", 20)
@@ -153,8 +153,8 @@ func TestDamagedSnapshotNeverLeavesAGap(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			faketime.Run(t, func(t *testing.T) {
-				c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: test.trailing})
+			atBothLevels(t, func(t *testing.T, level uint32) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: test.trailing})
 				n := c.Nodes()[0]
 
 				revokeMany(t, n, "first", 12)
@@ -164,7 +164,11 @@ func TestDamagedSnapshotNeverLeavesAGap(t *testing.T) {
 				mustRevoke(t, n, "last")
 
 				n.Kill()
-				corruptSnapshots(t, n, test.damaged)
+				if level == checkpoints { // only the newest is kept
+					damageFiles(t, n, snapshotTables, flipInPlace)
+				} else {
+					corruptSnapshots(t, n, test.damaged)
+				}
 				if test.loseState {
 					require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
 				}

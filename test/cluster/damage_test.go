@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"cmp"
 	"os"
 	"path/filepath"
 	"testing"
@@ -95,8 +96,8 @@ func TestDamagedFilesNameTheRepair(t *testing.T) {
 // number of set-aside folders has a limit, and that a repair never gives up the only log.
 func TestRepairOfTheOnlyNode(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
-		c := testcluster.StartWith(t, 1, shortLog)
+	atBothLevels(t, func(t *testing.T, level uint32) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: 1})
 		n := c.Nodes()[0]
 		revokeMany(t, n, "early", 3)
 		snapshot(t, n)
@@ -151,18 +152,19 @@ func TestDamagedSnapshotAtTheLeaderBlocksNoJoin(t *testing.T) {
 		pattern string
 		change  func(string) error
 	}{
-		"a bit is flipped":          {"snapshots/*/state.bin", flipBitIn("r22-3")},
-		"the metadata is cut short": {"snapshots/*/meta.json", cutTo(10)},
-		"the snapshot is deleted":   {"snapshots/*", os.RemoveAll},
+		"a bit is flipped":             {"snapshots/*/state.bin", flipInPlace},
+		"a bit in the rows is flipped": {"", flipInPlace},
+		"the metadata is cut short":    {"snapshots/*/meta.json", cutTo(10)},
+		"the snapshot is deleted":      {"snapshots/*", os.RemoveAll},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			faketime.Run(t, func(t *testing.T) {
-				c := testcluster.StartWith(t, 1, shortLog)
+			atBothLevels(t, func(t *testing.T, level uint32) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: 1})
 				leader := c.Nodes()[0]
 				revokeMany(t, leader, "r22", 5)
 				snapshot(t, leader)
-				damageFiles(t, leader, test.pattern, test.change)
+				damageFiles(t, leader, cmp.Or(test.pattern, snapshotRows(level)), test.change)
 				assertRevokedAt(t, c.JoinNode("x1", false), "r22-3")
 				c.EqualChecksums()
 			})

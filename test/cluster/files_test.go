@@ -130,7 +130,7 @@ func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopie
 // one line whose advice works, or recover by itself. In the end, the node must have the cluster's data (I1, I4).
 func TestAStartRepairsOrExplainsEveryDamagedFile(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, level uint32) {
 		const no = notPossible
 		kinds := []fileKind{
 			{"node.json", `"generation": 1`, "node.json", needsFile, needsFile, needsFile, no, needsOwnDir},
@@ -146,10 +146,13 @@ func TestAStartRepairsOrExplainsEveryDamagedFile(t *testing.T) {
 			{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
 			{"*", "", ".", no, no, no, recovers, needsOwnDir},
 		}
+		if level == checkpoints {
+			kinds = append(kinds, fileKind{"snapshots/*/store/[0-9MO]*[0-9t]", "", "", recovers, recovers, recovers, no, no})
+		}
 
 		// The damaged node has no vote, so that its old folders cannot disturb elections. TestANodeNoticesThatTheClusterLostWrites
 		// and TestDamagedFilesNameTheRepair cover voters.
-		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
+		c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, NonVoters: 2, Trailing: 1})
 		leader, n := c.Nodes()[0], c.Nodes()[1]
 		copies := prepareCopies(t, n, c.Nodes()[2])
 

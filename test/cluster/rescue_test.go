@@ -106,11 +106,12 @@ func TestOneSurvivorIsRescued(t *testing.T) {
 // TestARescueStopsBeforeAnEntryThatHaltsEveryNode commits a command that no node can apply, and a revocation behind it.
 func TestARescueStopsBeforeAnEntryThatHaltsEveryNode(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, level uint32) {
 		keys, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
 		opts := shortLog
 		opts.Keys = keys
+		opts.Level = level
 		old := testcluster.StartWith(t, 3, opts)
 		leader := old.AwaitLeader()
 		mustRevoke(t, leader, "before the snapshot")

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -300,8 +299,7 @@ func TestANodeStopsDuringARestore(t *testing.T) {
 		var armed atomic.Bool
 		installing := make(chan struct{})
 		slowInstall := errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if op.Kind == errorfs.OpMkdirAll && strings.HasPrefix(op.Path, filepath.Join(n.Dir, "state", "db-")) &&
-				armed.CompareAndSwap(true, false) {
+			if op.Kind == errorfs.OpRename && filepath.Dir(op.Path) == filepath.Join(n.Dir, "snapshots") && armed.CompareAndSwap(true, false) {
 				close(installing)
 				time.Sleep(500 * time.Millisecond)
 			}

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -35,6 +36,8 @@ func TestTheScrubRepairs(t *testing.T) {
 	}{
 		"a bit in an old log entry":  {"raft.db", flipAt("in the log")},
 		"a bit in a snapshot":        {"snapshots/*/state.bin", flipAt("")},
+		"a bit in its rows":          {"", flipInPlace},
+		"its rows are deleted":       {"", os.Remove},
 		"a bit in a list of members": {"snapshots/*/meta.json", flipAt(`"ID":"n1`)},
 		"the snapshot is deleted":    {"snapshots/*", os.RemoveAll},
 		"its data is deleted":        {"snapshots/*/state.bin", os.Remove},
@@ -43,15 +46,15 @@ func TestTheScrubRepairs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			faketime.Run(t, func(t *testing.T) {
-				c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: scrubOften})
+			atBothLevels(t, func(t *testing.T, level uint32) {
+				c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: 1, Change: scrubOften})
 				n := c.Nodes()[0]
 				revokeMany(t, n, "in a snapshot", 3)
 				snapshot(t, n)
 				mustRevoke(t, n, "in the log")
 				mustRevoke(t, n, "at the end")
 
-				damageFiles(t, n, test.pattern, test.change)
+				damageFiles(t, n, cmp.Or(test.pattern, snapshotRows(level)), test.change)
 				c.WaitFor("a repair", func() bool { return readMetric(t, n, "keyraft_scrub_repairs_total") > 0 })
 				awaitScrubs(t, c, n)
 				c.WaitFor("node.json", func() bool { return cluster.CheckDataFolder(n.Dir) == nil })

@@ -180,11 +180,11 @@ func TestAMajorityOfFullDisksStopsOnlyWrites(t *testing.T) {
 // log then keeps its entries, and the first watermark limits its growth.
 func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
 	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, level uint32) {
 		var disks injectedDisks
 		var fillsUp atomic.Bool
 		var dir string
-		c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: 1, Change: func(cfg *cluster.Config) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{Level: level, Trailing: 1, Change: func(cfg *cluster.Config) {
 			disks.configure(cfg)
 			read := cfg.Disk
 			dir = cfg.DataDir

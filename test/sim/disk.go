@@ -20,7 +20,7 @@ type trap struct {
 }
 
 // disk is the disk of one process. The files are real, but each write of the Raft log and of Pebble first
-// passes beforeWrite. The disk also knows which bytes of Pebble's files are not synced.
+// passes beforeWrite. The disk also knows which bytes of those files and of snapshots are not synced, and which names (names.go).
 type disk struct {
 	vfs.FS
 	proc *process
@@ -34,6 +34,7 @@ type disk struct {
 	hasFailedRead bool
 	broken        bool // a fault was injected at which the node must stop
 	files         map[string]*file
+	newNames      map[string]string // see names.go
 }
 
 func (d *disk) change(do func()) {
@@ -120,6 +121,7 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	}
 	f := &file{File: inner, disk: d}
 	d.change(func() { d.files[name] = f })
+	d.noteName(name, "")
 	return f, nil
 }
 
@@ -153,17 +155,6 @@ func (t *table) ReadAt(p []byte, offset int64) (int, error) {
 
 	d.proc.node.world.countEffect("failed read")
 	return 0, &fs.PathError{Op: "read", Path: "simulated disk", Err: syscall.EIO}
-}
-
-func (d *disk) Rename(from, to string) error {
-	if err := d.beforeWrite("store rename", false); err != nil {
-		return err
-	}
-	d.change(func() {
-		d.files[to] = d.files[from]
-		delete(d.files, from)
-	})
-	return d.FS.Rename(from, to)
 }
 
 // RemoveAll fails for the folder of a whole store while keepsFolders is set.
@@ -207,16 +198,27 @@ func (f *file) Sync() error {
 }
 
 // copyImage copies a data folder as the next process finds it. After a power loss, each of Pebble's files
-// lacks a random part of its unsynced bytes.
+// lacks a random part of its unsynced bytes, and half of the unsynced names are lost.
 func (d *disk) copyImage(from, to string, powerLoss bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	targets := map[string]string{} // of the folders
 	return filepath.WalkDir(from, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		target := to + strings.TrimPrefix(path, from)
+		target := filepath.Join(targets[filepath.Dir(path)], entry.Name())
+		if former, isNew := d.newNames[path]; powerLoss && isNew && d.proc.node.world.dice.chance(50) {
+			d.proc.node.world.countEffect("name of a file lost")
+			if target = filepath.Join(filepath.Dir(target), former); former == "" {
+				return skip(entry)
+			}
+		}
 		if entry.IsDir() {
+			if path == from {
+				target = to
+			}
+			targets[path] = target
 			return os.Mkdir(target, 0o700)
 		}
 		data, err := os.ReadFile(path)
@@ -229,4 +231,11 @@ func (d *disk) copyImage(from, to string, powerLoss bool) error {
 		}
 		return os.WriteFile(target, data, 0o600)
 	})
+}
+
+func skip(entry fs.DirEntry) error {
+	if entry.IsDir() {
+		return fs.SkipDir
+	}
+	return nil
 }

@@ -273,6 +273,9 @@ func (h *history) setTrap(crash bool) {
 	n := h.victim()
 	p := n.current()
 	t := &trap{prefix: pick(h.dice, []string{"log", "store"}), after: h.dice.below(6), crash: crash}
+	if t.prefix == "store" && h.hasCheckpoints() {
+		t.after = h.dice.below(checkpointSteps)
+	}
 	p.disk.change(func() { p.disk.trap = t })
 	if t.prefix == "store" {
 		h.spawn(func(h *history) { h.snapshotAt(n) })
@@ -282,6 +285,13 @@ func (h *history) setTrap(crash bool) {
 	waitUpTo(150*ms, p.dead.Load)
 	h.pause(0, 100*ms)
 }
+
+// About how many disk operations it takes to make a checkpoint, and to install a snapshot of either kind, up to the deletion of the old
+// state. The effects "power loss in an installation" and "installation ended before its power loss" show whether these are enough.
+const (
+	checkpointSteps = 40
+	installSteps    = 130
+)
 
 // installSnapshot lets a follower fall so far behind that it needs a snapshot. The follower may lose power
 // during the installation, or fail to delete its old store. Its memory must follow the store.
@@ -301,12 +311,12 @@ func (h *history) installSnapshot() {
 	h.snapshotAt(h.leader())
 
 	p := n.current()
-	roll := h.dice.below(3)
-	after := h.dice.below(45)
+	roll := h.dice.below(4)
+	after := h.dice.below(installSteps)
 	p.disk.change(func() {
 		p.disk.keepsFolders = roll == 0
-		if roll == 1 {
-			p.disk.trap = &trap{prefix: "store", after: after, crash: true}
+		if roll >= 2 {
+			p.disk.trap = &trap{after: after, crash: true}
 		}
 	})
 
@@ -318,6 +328,13 @@ func (h *history) installSnapshot() {
 		}
 		return running.LocalView().Client(tokens.DefaultTenant, t.client.id) != nil
 	})
+	if roll >= 2 && h.plan.Exact {
+		if waitUpTo(20*ms, p.dead.Load) {
+			h.countEffect("power loss in an installation")
+		} else {
+			h.countEffect("installation ended before its power loss")
+		}
+	}
 
 	if h.dice.chance(70) { // the old leader would only send its snapshot again; a new one goes on with the log
 		h.transferTo(pick(h.dice, h.without(n, h.leader())))

@@ -99,7 +99,7 @@ func (n *node) start() {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{node: n, dir: n.dataDir(n.starts), net: &endpoint{net: n.world.net, host: n.host}, stop: stop, buried: make(chan struct{})}
-	p.disk = &disk{FS: vfs.Default, proc: p, files: map[string]*file{}}
+	p.disk = &disk{FS: vfs.Default, proc: p, files: map[string]*file{}, newNames: map[string]string{}}
 	n.proc = p
 	n.starts++
 	n.world.logf("%s starts", n.name)

@@ -156,6 +156,9 @@ func (w *world) awaitJoin(n *node) {
 	})
 }
 
+// hasCheckpoints reports whether the cluster rises to the newest feature level. Every fourth seed keeps portable snapshots.
+func (w *world) hasCheckpoints() bool { return w.plan.Seed%4 != 0 }
+
 // loadSettings prepares the settings that all nodes share.
 func (w *world) loadSettings() {
 	w.admin = seal.NewSecret().Reveal()
@@ -170,6 +173,7 @@ func (w *world) loadSettings() {
 		"staleness-bound": stalenessBound.String(), "write-timeout": writeTimeout.String(), "log-format": "text",
 		"storage-stall-limit": stallLimit.String(), "storage-cache": "1MiB", "raft-trailing-logs": strconv.Itoa(trailingLogs),
 		"shutdown-delay": "0s", "plain-http": "true",
+		"open-feature-level": strconv.FormatBool(w.hasCheckpoints()),
 	})
 	w.must(err)
 	// The server must open no real port. Gossip carries only hints, and is not simulated.

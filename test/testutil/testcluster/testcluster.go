@@ -41,6 +41,7 @@ type Options struct {
 	Jobs      []cluster.Job
 	Trailing  uint64        // log entries retained after a snapshot; 0: the default
 	LogBytes  int64         // of log after which a snapshot is taken; 0: the default
+	Level     uint32        // the highest feature level of the cluster; 0: the newest
 	Write     time.Duration // write timeout; 0: the default
 	// LogFault is called before each write of a node's log store, BeforeApply
 	// before each entry that it applies.
@@ -212,7 +213,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 		Keyring: n.c.keys, HeartbeatTimeout: n.c.opts.Heartbeat, ElectionTimeout: n.c.opts.Heartbeat,
 		StalenessBound: n.c.opts.Staleness, Jobs: n.c.opts.Jobs, Version: "test", Storage: n.c.opts.Storage,
 		Logger:       newLogger(n.Name),
-		TrailingLogs: n.c.opts.Trailing, SnapshotLog: n.c.opts.LogBytes, WriteTimeout: n.c.opts.Write,
+		TrailingLogs: n.c.opts.Trailing, SnapshotLog: n.c.opts.LogBytes, WriteTimeout: n.c.opts.Write, Level: n.c.opts.Level,
 		Fatal: func(err error) {
 			if !ended.Load() {
 				fatal <- err
