@@ -147,7 +147,7 @@ func (b *Batch) Commit() error {
 		b.db.fork.rows.Store(b.forked.Clone())
 		return nil
 	}
-	return b.db.checkResult("commit", b.db.cache.commit(&b.cached, b.engine.commit))
+	return b.db.checkResult("commit", b.db.cache.commit(&b.cached, b.commitWatched))
 }
 
 // Close releases the batch and discards uncommitted changes. It may be called twice.

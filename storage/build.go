@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2"
@@ -23,11 +24,20 @@ const bottomLevel = 6
 // BuildStore creates a store in dir for a restore. dir must be missing or empty. The rows callback must
 // call put in strictly ascending key order and return the first error. On success, the store is durable and
 // closed. On failure, dir is removed. The fatal-error callback runs only if a write hangs.
-func BuildStore(dir string, o Options, rows func(put func(key, value []byte) error) error) error {
-	return buildStore(dir, o, buildTableBytes, rows)
+func BuildStore(dir string, o Options, rows Run) error {
+	return buildStore(dir, o, buildTableBytes, nil, rows)
 }
 
-func buildStore(dir string, o Options, tableBytes uint64, rows func(put func(key, value []byte) error) error) error {
+// Run calls put for some rows in strictly ascending key order, and returns the first error.
+type Run = func(put func(key, value []byte) error) error
+
+// BuildStoreInRuns is BuildStore for rows that come in several runs, one after the other. apart lists the first bytes of the later
+// runs' keys. No file reaches across any of these, so that the runs need no compaction to fit together.
+func BuildStoreInRuns(dir string, o Options, apart []byte, runs ...Run) error {
+	return buildStore(dir, o, buildTableBytes, apart, runs...)
+}
+
+func buildStore(dir string, o Options, tableBytes uint64, apart []byte, runs ...Run) error {
 	if err := o.check(); err != nil {
 		return err
 	}
@@ -43,7 +53,7 @@ func buildStore(dir string, o Options, tableBytes uint64, rows func(put func(key
 	faults := newFaultReporter(o.Latch)
 	opts, release := pebbleOptions(o, faults, new(counters))
 	defer release()
-	if err := buildIn(dir, opts, &faults.start, tableBytes, rows); err != nil {
+	if err := buildIn(dir, &tableWriter{opts: opts, limit: tableBytes, apart: apart}, &faults.start, runs); err != nil {
 		if rmErr := o.FS.RemoveAll(dir); rmErr != nil {
 			err = errors.Join(err, fmt.Errorf("remove the half-built store: %w", rmErr))
 		}
@@ -52,11 +62,9 @@ func buildStore(dir string, o Options, tableBytes uint64, rows func(put func(key
 	return o.Latch.Err()
 }
 
-func buildIn(
-	dir string, opts *pebble.Options, watch *startWatch, tableBytes uint64, rows func(put func(key, value []byte) error) error,
-) (err error) {
+func buildIn(dir string, w *tableWriter, watch *startWatch, runs []Run) (err error) {
 	defer recoverPanic(&err)
-	fs := opts.FS
+	fs := w.opts.FS
 	tmp := fs.PathJoin(dir, "build")
 	if err := makeDir(fs, dir); err != nil {
 		return err
@@ -65,16 +73,22 @@ func buildIn(
 		return err
 	}
 
-	w := &tableWriter{opts: opts, dir: tmp, limit: tableBytes}
+	w.dir = tmp
 	defer w.abortTable()
-	if err := rows(w.put); err != nil {
-		return err
-	}
-	if err := w.finishTables(); err != nil {
-		return err
+	var paths [][]string
+	for _, rows := range runs {
+		first := len(w.paths)
+		w.any = false
+		if err := rows(w.put); err != nil {
+			return err
+		}
+		if err := w.finishTables(); err != nil {
+			return err
+		}
+		paths = append(paths, w.paths[first:])
 	}
 
-	if err := watch.run(func() error { return ingestTables(dir, opts, w.paths) }); err != nil {
+	if err := watch.run(func() error { return ingestTables(dir, w.opts, paths) }); err != nil {
 		return err
 	}
 	if err := fs.RemoveAll(tmp); err != nil {
@@ -85,14 +99,17 @@ func buildIn(
 
 // ingestTables creates a Pebble database from SSTable files. No other code may ingest tables, because that is
 // safe only for a new, unshared database.
-func ingestTables(dir string, opts *pebble.Options, paths []string) error {
+func ingestTables(dir string, opts *pebble.Options, runs [][]string) error {
 	opts.ErrorIfExists = true
 	p, err := pebble.Open(dir, opts)
 	if err != nil {
 		return err
 	}
 
-	if len(paths) > 0 {
+	for _, paths := range runs {
+		if len(paths) == 0 {
+			continue
+		}
 		if err := p.Ingest(context.Background(), paths); err != nil {
 			return errors.Join(err, p.Close())
 		}
@@ -133,6 +150,7 @@ type tableWriter struct {
 	opts  *pebble.Options
 	dir   string
 	limit uint64
+	apart []byte // see BuildStoreInRuns
 	paths []string
 	table *sstable.Writer
 	last  []byte
@@ -154,6 +172,11 @@ func (w *tableWriter) write(key, value []byte) error {
 	}
 	if w.any && bytes.Compare(key, w.last) <= 0 {
 		return errors.New("a row is not above the one before it; the stream is damaged or was made wrongly")
+	}
+	if w.table != nil && key[0] != w.last[0] && slices.ContainsFunc(w.apart, func(b byte) bool { return w.last[0] <= b && b <= key[0] }) {
+		if err := w.closeTable(); err != nil {
+			return err
+		}
 	}
 	w.any = true
 	w.last = append(w.last[:0], key...)

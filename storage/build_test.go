@@ -23,7 +23,7 @@ func TestABuiltStoreHoldsItsRows(t *testing.T) {
 		t.Run(fmt.Sprintf("%d rows", n), func(t *testing.T) {
 			t.Parallel()
 			disk := vfs.NewCrashableMem()
-			err := buildStore("parent/db", Options{FS: disk}, 16<<10, func(put func(k, v []byte) error) error {
+			err := buildStore("parent/db", Options{FS: disk}, 16<<10, nil, func(put func(k, v []byte) error) error {
 				for i := range n {
 					if err := put(AppendUint64(nil, uint64(i)), fmt.Appendf(nil, "value %d", i)); err != nil {
 						return err

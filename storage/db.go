@@ -90,6 +90,7 @@ type DB struct {
 	counters *counters
 	guard    *guard
 	cache    *rowCache
+	watchers watchers
 	release  func()
 	fork     *fork // set instead of engine; see Snapshot.Fork
 

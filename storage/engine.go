@@ -21,6 +21,8 @@ type rowReader interface {
 	get(key []byte) (value []byte, found bool, err error)
 	// scan calls fn for the rows with lower <= key < upper, until it returns false. A nil bound is open.
 	scan(lower, upper []byte, fn func(key, value []byte) bool) error
+	// scanSpans is scan for at least one span.
+	scanSpans(spans []Span, fn func(key, value []byte) bool) error
 	close() error
 }
 
@@ -35,6 +37,7 @@ type engine interface {
 	// stats returns the metrics that Pebble keeps itself.
 	stats() Stats
 	estimateBytes(lower, upper []byte) (uint64, error)
+	rowBytes() (uint64, error)
 	// shrinkCache limits the block cache to about that many bytes, until release is called.
 	shrinkCache(bytes int64) (release func())
 	// tableNames returns the names of the table files in use. A name can appear twice.
@@ -51,6 +54,7 @@ type engineBatch interface {
 	delete(key []byte) error
 	deleteRange(lower, upper []byte) error
 	isEmpty() bool
+	addKeysTo(set *KeySet) error
 	commit() error
 }
 
