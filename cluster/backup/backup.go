@@ -21,8 +21,8 @@ import (
 const (
 	extension  = ".snap"
 	timeLayout = "20060102T150405.000Z"
-	// timeout limits one scheduled backup. A temporary file of that age has been abandoned.
-	timeout = 2 * time.Hour
+	// abandonedAfter is the age of a temporary file at which nobody writes it any more. The largest backups take hours.
+	abandonedAfter = 20 * time.Hour
 )
 
 var nameForm = regexp.MustCompile(`^keyraft-([a-z0-9-]+)-(\d{8}T\d{6}\.\d{3}Z)\.snap$`)
@@ -72,6 +72,11 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 // Save stores the snapshot in r at l, and then reads it back. In a folder, it names the file after the cluster and
 // the time. An incomplete or damaged stream changes nothing, and its error wraps fsm.ErrSnapshot.
 func (l Location) Save(ctx context.Context, r io.Reader) (Backup, error) {
+	return l.SaveWatched(ctx, r, func(stored io.Reader, _ int64) io.Reader { return stored })
+}
+
+// SaveWatched is Save for a caller that follows its progress. The stored copy, of size bytes, is read back through watch.
+func (l Location) SaveWatched(ctx context.Context, r io.Reader, watch func(stored io.Reader, size int64) io.Reader) (Backup, error) {
 	var start bytes.Buffer
 	header, err := fsm.ReadHeader(io.TeeReader(r, &start))
 	if err != nil {
@@ -82,7 +87,7 @@ func (l Location) Save(ctx context.Context, r io.Reader) (Backup, error) {
 	if err != nil {
 		return Backup{}, err
 	}
-	if err := file.readBack(ctx, sent); err != nil {
+	if err := file.readBack(ctx, sent, watch); err != nil {
 		if l.IsFolder() { // Prune would count it as a good backup
 			err = errors.Join(err, l.store.remove(ctx, file.file))
 		}
@@ -108,14 +113,14 @@ func (l Location) putVerified(ctx context.Context, r io.Reader) (Backup, error) 
 	return sent, damage
 }
 
-func (l Location) readBack(ctx context.Context, sent Backup) error {
+func (l Location) readBack(ctx context.Context, sent Backup, watch func(io.Reader, int64) io.Reader) error {
 	r, err := l.Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = r.Close() }() // only read
 
-	got, err := Verify(r)
+	got, err := Verify(watch(r, sent.Bytes))
 	if err != nil {
 		return err
 	}
@@ -182,7 +187,7 @@ func isAbandoned(name string, saved Backup) bool {
 	name, hidden := strings.CutPrefix(name, ".")
 	name, _, partial := strings.Cut(name, storage.PartialMark)
 	b, ok := parseName(name)
-	return hidden && partial && ok && b.Cluster == saved.Cluster && saved.TakenAt.Sub(b.TakenAt) > timeout
+	return hidden && partial && ok && b.Cluster == saved.Cluster && saved.TakenAt.Sub(b.TakenAt) > abandonedAfter
 }
 
 func (l Location) matchesHeader(ctx context.Context, b Backup) bool {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5" //nolint:gosec // S3's checksum
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -19,8 +21,21 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// partSize is the size of one request of an upload, in bytes. S3 allows 10,000 parts, so 78 GiB in all.
-const partSize = 8 << 20
+// S3 allows an upload 10,000 parts, and the size of a backup is not known in advance. So the parts grow, and reach 2.9 TiB in all.
+// One part is held in memory.
+const (
+	firstPartSize = 8 << 20
+	smallParts    = 4000 // of that size
+	partsOfASize  = 750  // of each later size, which is twice the one before
+)
+
+// partSize returns the size in bytes of the part of an upload that follows count others.
+func partSize(count int) int64 {
+	if count < smallParts {
+		return firstPartSize
+	}
+	return firstPartSize << (1 + (count-smallParts)/partsOfASize)
+}
 
 // bucket is a store in S3.
 type bucket struct {
@@ -96,18 +111,50 @@ func newClient(rawQuery string, proxy ProxyFunc) (*minio.Client, error) {
 }
 
 func (b *bucket) put(ctx context.Context, name string, r io.Reader) error {
-	first, err := io.ReadAll(io.LimitReader(r, partSize))
+	return explain(b.upload(ctx, b.prefix+name, r, partSize))
+}
+
+// upload sends an MD5 with all data, because a bucket with Object Lock demands it.
+func (b *bucket) upload(ctx context.Context, key string, r io.Reader, sizeOfPart func(count int) int64) (err error) {
+	var part bytes.Buffer
+	size, err := part.ReadFrom(io.LimitReader(r, sizeOfPart(0)))
 	if err != nil {
 		return err
 	}
-	var body io.Reader = bytes.NewReader(first)
-	size := int64(len(first))
-	if size == partSize {
-		body, size = io.MultiReader(body, r), -1
+	if size < sizeOfPart(0) {
+		_, err = b.client.PutObject(ctx, b.name, key, bytes.NewReader(part.Bytes()), size, minio.PutObjectOptions{SendContentMd5: true})
+		return err
 	}
-	// A bucket with Object Lock demands the MD5.
-	_, err = b.client.PutObject(ctx, b.name, b.prefix+name, body, size, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
-	return explain(err)
+
+	core := minio.Core{Client: b.client}
+	id, err := core.NewMultipartUpload(ctx, b.name, key, minio.PutObjectOptions{})
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			_ = core.AbortMultipartUpload(ctx, b.name, key, id) // or else the bucket's lifecycle rule removes the parts
+		}
+	}()
+
+	var parts []minio.CompletePart
+	for size > 0 {
+		sum := md5.Sum(part.Bytes()) //nolint:gosec // S3's checksum
+		options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:])}
+		stored, err := core.PutObjectPart(ctx, b.name, key, id, len(parts)+1, bytes.NewReader(part.Bytes()), size, options)
+		if err != nil {
+			return err
+		}
+		parts = append(parts, minio.CompletePart{PartNumber: len(parts) + 1, ETag: stored.ETag})
+
+		part.Reset()
+		part.Grow(int(sizeOfPart(len(parts))) + bytes.MinRead)
+		if size, err = part.ReadFrom(io.LimitReader(r, sizeOfPart(len(parts)))); err != nil {
+			return err
+		}
+	}
+	_, err = core.CompleteMultipartUpload(ctx, b.name, key, id, parts, minio.PutObjectOptions{})
+	return err
 }
 
 func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {

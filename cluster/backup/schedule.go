@@ -20,6 +20,11 @@ const (
 	lastRetry  = 15 * time.Minute
 )
 
+// stallLimit ends a backup that makes no progress. One that does may take any time.
+const stallLimit = 30 * time.Minute
+
+var errStalled = fmt.Errorf("nothing was stored or read back for %s", stallLimit)
+
 // Schedule stores one backup in each period. The last one is recorded in the replicated state, so a new or
 // restarted leader neither repeats nor skips it. All fields are required.
 type Schedule struct {
@@ -106,9 +111,12 @@ func (s *Schedule) store(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	saved, err := s.save(ctx, to)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(stallLimit, func() { cancel(errStalled) })
+	defer stall.Stop()
+
+	saved, err := s.save(ctx, to, timerReset{stall})
 	if err != nil {
 		return err
 	}
@@ -125,7 +133,7 @@ func (s *Schedule) store(ctx context.Context) error {
 }
 
 // save streams a snapshot to its location, so it needs no room in the data folder.
-func (s *Schedule) save(ctx context.Context, to Location) (Backup, error) {
+func (s *Schedule) save(ctx context.Context, to Location, progress io.Writer) (Backup, error) {
 	out, in := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
@@ -133,12 +141,21 @@ func (s *Schedule) save(ctx context.Context, to Location) (Backup, error) {
 		_ = in.CloseWithError(err)
 		written <- err
 	}()
-	saved, err := runUntilDone(ctx, func() (Backup, error) { return to.Save(ctx, out) })
+	watch := func(r io.Reader, _ int64) io.Reader { return io.TeeReader(r, progress) }
+	saved, err := runUntilDone(ctx, func() (Backup, error) { return to.SaveWatched(ctx, watch(out, 0), watch) })
 	_ = out.Close()
 	if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {
 		return Backup{}, fmt.Errorf("take a snapshot: %w", cause)
 	}
 	return saved, err
+}
+
+// timerReset starts the stallLimit anew with each write.
+type timerReset struct{ timer *time.Timer }
+
+func (t timerReset) Write(p []byte) (int, error) {
+	t.timer.Reset(stallLimit)
+	return len(p), nil
 }
 
 // runUntilDone runs work, but leaves it behind shortly after ctx ends. A dead network file system blocks for ever,
@@ -160,5 +177,5 @@ func runUntilDone[T any](ctx context.Context, work func() (T, error)) (T, error)
 	case <-done: //nolint:errcheck // the error of ctx says why it ended
 	case <-time.After(time.Second):
 	}
-	return none, ctx.Err()
+	return none, context.Cause(ctx)
 }
