@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"runtime"
 	"sync"
 	"time"
@@ -18,7 +19,14 @@ var (
 	errNotDone      = errors.New("not done") // certainly not in the log
 	errUnknown      = errors.New("unknown")  // may be in the log
 	errEpochChanged = errors.New("gone")     // based on a state that a restore has replaced
+	errPaused       = fmt.Errorf("paused for a restore: %w", errNotDone)
 )
+
+// restoringError is a command.ErrUnavailable that names its cause.
+type restoringError struct{}
+
+func (restoringError) Error() string   { return command.ErrRestoring.Error() }
+func (restoringError) Unwrap() []error { return []error{command.ErrRestoring, command.ErrUnavailable} }
 
 // inFlight is the maximum number of uncommitted log entries. See awaitTurn for when they overlap.
 const inFlight = 4
@@ -57,7 +65,7 @@ type entry struct {
 // submitUnit queues a proposal and waits for its outcome. The proposal fails if this node is not the leader.
 func (b *batcher) submitUnit(ctx context.Context, u *unit) outcome {
 	if !b.queue.push(u) {
-		return outcome{err: errNotDone}
+		return outcome{err: b.queue.whyRefused()}
 	}
 	return awaitOutcome(ctx, u)
 }
@@ -192,6 +200,21 @@ func (b *batcher) pauseWrites(ctx context.Context) (resume func(), err error) {
 		}
 	}
 	return resume, nil
+}
+
+// pauseForRestore is pauseWrites, and refuses all writes meanwhile. They would wait in vain, since they rest on the state that goes.
+func (b *batcher) pauseForRestore(ctx context.Context) (resume func(), err error) {
+	b.queue.setPaused(true)
+	b.queue.rejectAll(errPaused)
+	release, err := b.pauseWrites(ctx)
+	if err != nil {
+		b.queue.setPaused(false)
+		return nil, err
+	}
+	return func() {
+		release()
+		b.queue.setPaused(false)
+	}, nil
 }
 
 // buildEntry joins encoded proposals into one log entry. The entry records epoch, the cluster's restore

@@ -173,7 +173,11 @@ func deliverOutcome(units []*unit, o *peer.Outcome) error {
 	switch o.GetCode() {
 	case codeDone:
 	case codeNotDone:
-		completeUnits(units, outcome{err: errNotDone})
+		refusal := errNotDone
+		if o.GetRestoring() {
+			refusal = errPaused
+		}
+		completeUnits(units, outcome{err: refusal})
 		return nil
 	case codeEpochChanged:
 		completeUnits(units, outcome{err: errEpochChanged})
@@ -289,6 +293,7 @@ func (b *batcher) proposeForwarded(ctx context.Context, from string, batch *peer
 		}
 	case errors.Is(out.err, errNotDone):
 		o.Code = codeNotDone
+		o.Restoring = errors.Is(out.err, errPaused)
 	case errors.Is(out.err, errEpochChanged):
 		o.Code = codeEpochChanged
 	default:

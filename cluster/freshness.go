@@ -33,7 +33,7 @@ func (n *Node) View(ctx context.Context, f state.Freshness) (*state.View, error)
 	}
 	v, err := n.chooseView(ctx, f)
 	if err != nil || f.IsStale() {
-		return v, err
+		return v, n.reader.blameRestore(err)
 	}
 	if err := checkServedLevel(v); err != nil && f.NeedsLevel() {
 		return nil, err

@@ -20,7 +20,7 @@
 //   - The leader: leader, leadership, failover, transfer, regions and timekeeper.
 //   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
 //   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
-//   - Snapshots and backups: snapshot*, log_size, backup*, safety_backup and restore_commit.
+//   - Snapshots and backups: snapshot*, log_size, backup*, restore* and safety_backup.
 //   - Damage: chain, digest, compare, scrub, rejoin, repair and rescue.
 //   - What operators and tests see: status, metrics, observe, log, trace and simulated.
 package cluster
@@ -230,7 +230,10 @@ func newNode(cfg Config) *Node {
 		env: e, group: n.group, folder: n.folder, integrity: n.integrity, batcher: n.batcher, snapshotter: n.snapshotter,
 	}
 	n.installer = &installer{env: e, group: n.group, folder: n.folder}
-	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, installer: n.installer}
+	n.backups = &backups{
+		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, installer: n.installer,
+		safetyTurn: make(chan struct{}, 1), safetyFailed: make(chan struct{}, 1),
+	}
 
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
 	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, snapshotter: n.snapshotter}
@@ -324,7 +327,7 @@ func (n *Node) run() {
 		n.snapshotter.snapshotLoop, n.membership.announceLoop, n.gossiper.gossipLoop, n.gossiper.gossipKeyLoop,
 		n.removal.watchRemoved, n.certificates.renewLoop, n.timekeeper.clockLoop, n.integrity.compareLoop,
 		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer, n.last.saveLoop,
-		n.claims.claimLoop,
+		n.claims.claimLoop, n.backups.safetyLoop,
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}

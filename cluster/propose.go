@@ -167,6 +167,9 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 			return epochChangedResults(count), nil
 		case errors.Is(out.err, errUnknown):
 			mayCommit = true
+		case errors.Is(out.err, errPaused) && !mayCommit:
+			w.metrics.givenUp.WithLabelValues(outcomeNotDone).Inc()
+			return nil, restoringError{}
 		}
 
 		if !restUntil(ctx, changed, retryPause) {
@@ -206,7 +209,7 @@ func (w *writer) submitProposal(u *unit) (out outcome, ended, isLeader bool) {
 		q = w.batcher.queue
 	}
 	if !q.push(u) {
-		return outcome{err: errNotDone}, true, isLeader
+		return outcome{err: q.whyRefused()}, true, isLeader
 	}
 	out, ended = receiveBriefly(&w.timers, u.done)
 	return out, ended, isLeader

@@ -91,6 +91,7 @@ type queue struct {
 	turns    []*tenantQueue // non-empty tenant queues, in round-robin order
 	count    int
 	bytes    int
+	isPaused bool          // for a restore
 	wake     chan struct{} // signals that there are proposals
 	filled   chan struct{} // signals that they may fill a log entry
 
@@ -173,6 +174,9 @@ func (q *queue) hasRoom(l *tenantQueue, u *unit) bool {
 func (q *queue) push(u *unit) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.isPaused {
+		return false
+	}
 	l := q.byTenant[u.tenant]
 	if l == nil {
 		l = &tenantQueue{tenant: u.tenant, byCaller: map[string]*callerQueue{}}
@@ -193,6 +197,23 @@ func (q *queue) push(u *unit) bool {
 		notify(q.filled)
 	}
 	return true
+}
+
+// setPaused makes push refuse all proposals, or ends that.
+func (q *queue) setPaused(isPaused bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.isPaused = isPaused
+}
+
+// whyRefused returns the error for a proposal that push has just refused.
+func (q *queue) whyRefused() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.isPaused {
+		return errPaused
+	}
+	return errNotDone
 }
 
 // notify leaves a signal in ch, unless one is waiting there already.

@@ -34,6 +34,7 @@ type reader struct {
 
 	nonce          atomic.Uint64
 	committedEpoch atomic.Uint64 // no view up to this epoch waits in awaitRestoreCommit
+	leaderEpoch    atomic.Uint64 // in the last answer of a leader
 	quorum         quorum
 	gather         atomic.Pointer[gatherer] // nil while there is none
 
@@ -167,6 +168,7 @@ func (r *reader) askLeader(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("ask the leader %s for a read index: %w", id, err)
 	}
+	r.leaderEpoch.Store(got.GetEpoch())
 	r.clock.Record(id, got.GetClock(), sent) // a node never serves before it has compared its clock
 	return got.GetIndex(), r.integrity.compareWithLeader(before, got)
 }
@@ -279,6 +281,7 @@ func (s *server) ReadIndex(ctx context.Context, req *peer.ReadIndexRequest) (*pe
 	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
+	got.index = s.node.backups.committedPart(got.index)
 	s.node.group.transport.AnnounceCommit(raft.ServerID(from.NodeID), got.index)
 	if s.node.backups.installingBackup.Load() { // this leader's epoch and log are no measure for the caller now
 		return &peer.ReadIndexAnswer{Index: got.index, Clock: s.node.cfg.Now().UnixMilli()}, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -23,7 +24,7 @@ func (r *reader) awaitRestoreCommit(ctx context.Context, v *state.View) error {
 	defer cancel()
 	for r.group.raft.CommitIndex() < v.Index() {
 		if !restFor(ctx, commitPollInterval) {
-			return fmt.Errorf("%w: it holds a restored backup that the cluster has not committed yet", ErrStale)
+			return fmt.Errorf("%w: it holds a state that the cluster has not committed yet: %w", ErrStale, command.ErrRestoring)
 		}
 	}
 	if err := r.integrity.chains.Err(); err != nil { // the cluster may have committed other entries at that index
@@ -34,4 +35,27 @@ func (r *reader) awaitRestoreCommit(ctx context.Context, v *state.View) error {
 	}
 	r.committedEpoch.Store(v.Epoch())
 	return nil
+}
+
+// blameRestore names the restore in the error of a read, which may be nil, if this node has yet to get the restored state.
+func (r *reader) blameRestore(err error) error {
+	if err == nil || r.group.isLeader() {
+		return err
+	}
+	if v := r.fsm.View(); v.Cluster() == nil || v.Epoch() >= r.leaderEpoch.Load() {
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, command.ErrRestoring)
+}
+
+// handover holds the applied indexes before and after the restore that a leader installs.
+type handover struct{ replaced, restored uint64 }
+
+// committedPart returns the read index for a follower, given the leader's applied index. Nobody sees a restored state before it is
+// committed, and no write follows the state that it replaces. So followers and their gateways go on serving that state meanwhile.
+func (b *backups) committedPart(applied uint64) uint64 {
+	if h := b.handover.Load(); h != nil && b.group.raft.CommitIndex() < h.restored {
+		return min(applied, h.replaced)
+	}
+	return applied
 }

@@ -107,6 +107,8 @@ func (n *Node) topicHandler(name string) Topic {
 		return n.transferrer.answerCandidacy
 	case topicLeft:
 		return n.answerLeft
+	case topicRestore:
+		return n.backups.answerJob
 	case topicCopy:
 		return n.locator.answerCopy
 	}

@@ -159,13 +159,3 @@ func (s step) indexAudit(c *command.IndexAudit) command.Result {
 	s.IndexAudit(c.GetTenant(), head, c.GetTerms())
 	return command.Result{}
 }
-
-// pruneAuditFeed takes the logs that a restore removes or replaces out of the running cluster's feed. Their positions
-// would otherwise lead to other rows with the same numbers.
-func (r *restore) pruneAuditFeed() {
-	ends := func(tenant string) bool { return !r.continues(tenant) }
-	if !r.isRelated || !slices.ContainsFunc(r.running.Tenants(), func(t *state.Tenant) bool { return ends(t.GetId()) }) {
-		return
-	}
-	r.DropFromAuditFeed(ends)
-}

@@ -6,18 +6,17 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"path/filepath"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/fsm/format0"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
 )
 
-// A restore makes the state the backup's, and ends all earlier sessions and tokens (ADR 18). restore.run has the steps:
+// A restore makes the state the backup's, and ends all earlier sessions and tokens (ADR 18). restore_stage.go does the slow work
+// while the cluster still takes writes, and restore_kinship.go finds what both states have in common. restore.run has the steps:
 //
 //   - restore_cluster.go keeps what the cluster has of itself: its identity, members, keys and gateways.
 //   - restore_copy.go silences a copy of another cluster.
@@ -27,7 +26,7 @@ import (
 //   - restore_external.go deals with other key managers, which no restore sets back.
 //   - restore_report.go and restore_fields.go list the differences.
 
-// RestorePlan holds the parameters of PrepareRestore.
+// RestorePlan holds the parameters of StagedBackup.Merge.
 type RestorePlan struct {
 	Now     *state.View // the state that is replaced
 	Head    uint64      // the highest head that any node or gateway reported
@@ -46,53 +45,26 @@ type RestorePlan struct {
 // ErrForeign means that a backup belongs to another cluster.
 var ErrForeign = errors.New("the backup belongs to another cluster")
 
-// PrepareRestore verifies the backup in r, and writes to w the snapshot that the running cluster must install to restore it.
-// That snapshot may be installed only if nothing was written since p.Now. dir is a temporary folder, which is removed afterwards.
+// PrepareRestore does all steps of a restore at once, for a state that takes no writes meanwhile. It writes to w the snapshot that
+// replaces p.Now. dir is a temporary folder, which is removed afterwards.
 func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p RestorePlan) (_ RestoreReport, err error) {
-	in, err := newReader(r)
+	staged, err := StageBackup(r, Staging{Dir: dir, Storage: o, Running: p.Now, Foreign: p.Foreign})
 	if err != nil {
 		return RestoreReport{}, err
 	}
+	defer func() { err = errors.Join(err, staged.Discard()) }()
 
-	cluster := p.Now.Cluster()
-	if in.Header.Cluster != cluster.GetId() && !p.Foreign {
-		return RestoreReport{}, fmt.Errorf("%w: it says %q, this is %q; if that is meant, restore it with the option foreign", ErrForeign, in.Header.Cluster, cluster.GetId())
-	}
-	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
-		return RestoreReport{}, err
-	}
-	if err := cmp.Or(checkNoMigration(p.Now), checkNoAPIChange(p.Now), checkNoGroupChange(p.Now)); err != nil {
-		return RestoreReport{}, err
-	}
-
-	path := filepath.Join(dir, "scratch")
-	var unconverted []string
-	db, backup, err := buildStore(path, o, in, func(db *storage.DB) (err error) {
-		unconverted, err = format0.Convert(db)
-		return err
-	})
+	report, err := staged.Merge(p)
 	if err != nil {
-		return RestoreReport{}, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
+		return report, err
 	}
-	defer func() { err = errors.Join(err, db.CloseDirty(), remove(dir, o)) }() // an open store would block every later restore
-	if backup, err = finishAPIChanges(backup); err != nil {
-		return RestoreReport{}, err
-	}
-	if backup, err = finishGroupChanges(backup); err != nil {
-		return RestoreReport{}, err
-	}
-	if backup, err = migrateBackup(backup, p.Now.Counters().Level); err != nil {
-		return RestoreReport{}, err
-	}
+	report.Size, err = staged.writeSnapshot(w, p.Clock)
+	return report, err
+}
 
-	job := newRestore(backup, in.Header, p)
-	defer job.Close()
-	job.report.Warnings = unconverted
-	if err := job.run(); err != nil {
-		return job.report, err
-	}
-	job.report.Size, err = job.writeSnapshot(w, db)
-	return job.report, err
+// CheckRestorable refuses to restore over a state in which a change is only partly done. That passes by itself.
+func CheckRestorable(running *state.View) error {
+	return cmp.Or(checkNoMigration(running), checkNoAPIChange(running), checkNoGroupChange(running))
 }
 
 // checkBackupLevel refuses a backup that some member may not understand. During an upgrade, the leader may
@@ -138,44 +110,18 @@ func finishAPIChanges(backup *state.View) (*state.View, error) {
 // restore turns a backup into the state to install. Its batch lies on top of the backup.
 type restore struct {
 	step
+	kinship
 	plan            RestorePlan
 	header          Header // of the backup
 	backup, running *state.View
-	// isKnown is true if the backup is from this cluster, or from the one whose backup it continues.
-	isKnown bool
-	// isRelated is true if both states also have a common past, so that their records can be compared.
-	isRelated bool
-	// isOwnPast is true if the running state has grown out of the backup's, so that their differences are the
-	// changes since.
-	isOwnPast bool
-	report    RestoreReport
-	binParts  []*state.BinPart // of the records that have left the bin
-}
+	staged          *StagedBackup
+	large           state.LargeBatch  // that of step
+	backupRows      *storage.Snapshot // those of backup
 
-func newRestore(backup *state.View, header Header, p RestorePlan) *restore {
-	older := backup.Cluster()
-	newer := p.Now.Cluster()
-	sameSource := older.GetSourceId() == newer.GetSourceId() && older.GetSourceIndex() == newer.GetSourceIndex()
-	fromSource := header.Cluster == newer.GetSourceId() && header.Index <= newer.GetSourceIndex()
-
-	r := &restore{
-		step: step{Batch: state.NewBatch(backup), index: p.Index, now: max(p.Clock, backup.Clock(), p.Now.Clock())},
-		plan: p, header: header, backup: backup, running: p.Now,
-		isOwnPast: header.Cluster == newer.GetId() && sameSource || fromSource,
-		isKnown:   header.Cluster == newer.GetId() || header.Cluster == newer.GetSourceId(),
-	}
-	r.isRelated = r.isOwnPast || r.isKnown && !r.isEarlierTenant(r.running, state.GlobalTenant)
-	return r
-}
-
-// continues reports whether a tenant of the backup lives on in the running cluster.
-func (r *restore) continues(tenant string) bool {
-	running := r.running.Tenant(tenant)
-	if running == nil || !r.isRelated || running.GetDeletion() != nil {
-		return false
-	}
-	older := r.backup.Tenant(tenant)
-	return older != nil && (tenant == state.GlobalTenant || older.GetCreatedAt() == running.GetCreatedAt())
+	report   RestoreReport
+	groups   []ChangeCount    // of all changes, with those that the report leaves out
+	setsBack []string         // the tenants of which a user goes back
+	binParts []*state.BinPart // of the records that have left the bin
 }
 
 // hasDiverged reports whether the backup is from another cluster with which this one has a common past, by any number of restores.
@@ -206,7 +152,6 @@ func (r *restore) run() (err error) {
 	}
 	r.silenceCopy()
 	r.keepGateways()
-	r.pruneAuditFeed()
 	r.keepRevocations()
 	r.mergeRecords()
 	r.emptyNewerBin()
@@ -214,6 +159,7 @@ func (r *restore) run() (err error) {
 	r.suspectSources()
 	r.followKeyManagers()
 
+	r.stopLostNames()
 	r.finishTenants()
 	r.revokeRemovedClients()
 	r.renewAPIKeys()
@@ -288,35 +234,27 @@ func (r *restore) auditRestore(tenant string) {
 		fmt.Appendf(nil, row, tenant, r.Epoch(), r.header.Index, r.header.TakenAt/1000, r.plan.Exact || !r.isOwnPast))
 }
 
-// writeSnapshot commits the batch to the scratch store db, writes that store to w and returns the size in bytes.
-func (r *restore) writeSnapshot(w io.Writer, db *storage.DB) (int64, error) {
-	v, err := r.Commit(r.index, r.running.Applied().Term)
-	if err != nil {
-		return 0, err
-	}
-	rows, err := db.Snapshot()
-	if err != nil {
-		return 0, err
-	}
-	flushed := make(chan struct{})
-	close(flushed) // the scratch store need not outlive this call
-	out := Snapshot{Header: headerOf(v), rows: rows, db: db, flushed: flushed}
-	out.Header.TakenAt = r.plan.Clock
-	defer out.Release()
-	return out.WriteTo(w)
+// spillBytes is how much a restore writes before it moves that out of memory.
+const spillBytes = 8 << 20
+
+// eachPair calls fn with both versions of each row in spans. It must not run within a scan of the batch.
+func (r *restore) eachPair(spans []storage.Span, fn func(state.RowPair)) {
+	abortOn(state.EachPair(r.backupRows, r.running.Store(), spans, func(pair state.RowPair) error {
+		fn(pair)
+		r.large.Spill(r.staged.spillAt)
+		return nil
+	}))
 }
 
 // eachChanged calls fn with both versions of each record of type M that has changed since the backup. A missing one is nil.
 func eachChanged[M proto.Message](r *restore, fn func(tenant string, backup, running M)) {
 	var none M
 	table := tableOf(none)
-	abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
-		if !pair.Differs() {
-			return nil
+	r.eachPair(r.staged.spansToCompare(table), func(pair state.RowPair) {
+		if pair.Differs() {
+			fn(table.TenantOf(pair.Key), r.decode(table, pair.Backup).(M), r.decode(table, pair.Running).(M))
 		}
-		fn(table.TenantOf(pair.Key), r.decode(table, pair.Backup).(M), r.decode(table, pair.Running).(M))
-		return nil
-	}))
+	})
 }
 
 // tableOf returns the table that holds records of this type. record may be a nil pointer.

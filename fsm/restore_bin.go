@@ -29,9 +29,7 @@ func hasInBin(v *state.View, e *state.BinEntry) bool {
 }
 
 func (r *restore) listEntry(e *state.BinEntry, outcome string) {
-	r.report.Changes = append(r.report.Changes, RestoreChange{
-		Tenant: e.GetTenant(), Kind: "deleted " + e.GetKind(), ID: e.GetId(), Name: e.GetName(), Outcome: outcome,
-	})
+	r.list(RestoreChange{Tenant: e.GetTenant(), Kind: "deleted " + e.GetKind(), ID: e.GetId(), Name: e.GetName(), Outcome: outcome})
 }
 
 // refillBin puts back what has left the bin since the backup, unless it has expired, or stays in use or in a newer entry.

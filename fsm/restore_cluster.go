@@ -13,11 +13,23 @@ func (r *restore) copyTables() {
 	for _, table := range state.Tables() {
 		switch table.Restore {
 		case state.RestoreRunning, state.RestoreLocal, state.RestoreBoth, state.RestoreNone:
-			abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
-				r.copyRow(&table, pair)
-				return nil
-			}))
+			r.eachPair(r.staged.spansToCompare(&table), func(pair state.RowPair) { r.copyRow(&table, pair) })
+		case state.RestoreLog:
+			r.eachPair(r.staged.spansToCompare(&table), func(pair state.RowPair) { r.copyLogRow(&table, pair) })
 		}
+	}
+}
+
+// copyLogRow brings the audit log, which the staging has copied, up to date in one row.
+func (r *restore) copyLogRow(table *state.Table, pair state.RowPair) {
+	if !r.replacesLogRow(pair.Key) {
+		return
+	}
+	if pair.Running != nil && !r.keepsLogRow(pair.Key, pair.Running) {
+		pair.Running = nil
+	}
+	if pair.Differs() {
+		r.CopyRow(table, pair.Key, pair.Running)
 	}
 }
 

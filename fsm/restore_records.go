@@ -275,16 +275,30 @@ func (r *restore) leaveSource(u *state.User) {
 // mergeCredentials leaves each user the second factors and linked accounts of her newest version. If there is none, or the
 // restore is exact, she has the backup's, whose used codes stay used.
 func (r *restore) mergeCredentials() {
-	var newest, older []*state.Credential
-	eachChanged(r, func(tenant string, backup, running *state.Credential) {
-		if running != nil && r.continues(tenant) && !r.plan.Exact {
-			newest = append(newest, running)
+	eachChanged(r, func(tenant string, backup, _ *state.Credential) {
+		if backup != nil && r.continues(tenant) {
+			r.DeleteCredential(backup)
 		}
+	})
+
+	// The newest come first, because a passkey or an account may have passed to another user.
+	if !r.plan.Exact {
+		eachChanged(r, func(tenant string, _, running *state.Credential) {
+			if running != nil && r.continues(tenant) {
+				r.addCredential(running)
+			}
+		})
+		for _, part := range r.binParts {
+			if part.GetCredential() != nil {
+				r.addCredential(part.GetCredential())
+			}
+		}
+	}
+
+	eachChanged(r, func(tenant string, backup, running *state.Credential) {
 		if backup == nil || !r.continues(tenant) {
 			return
 		}
-
-		r.DeleteCredential(backup)
 		binned, parts := r.findInBinOf(r.running, tenant, &state.User{Id: backup.GetUser()})
 		if i := slices.IndexFunc(parts, func(p *state.BinPart) bool { return isSameRecord(backup, p.GetCredential()) }); i >= 0 {
 			running = parts[i].GetCredential()
@@ -295,21 +309,16 @@ func (r *restore) mergeCredentials() {
 		}
 		backup.Counter = max(backup.GetCounter(), running.GetCounter())
 		if r.plan.Exact || binned == nil && must(r.running.User(tenant, backup.GetUser())) == nil {
-			older = append(older, backup)
+			r.addCredential(backup)
 		}
 	})
+}
 
-	for _, part := range r.binParts {
-		if part.GetCredential() != nil && !r.plan.Exact {
-			newest = append(newest, part.GetCredential())
-		}
-	}
-
-	for _, c := range slices.Concat(newest, older) { // in this order, because a passkey or an account may have passed to another user
-		taken := c.HasUniqueID() && r.UserByPasskey(c.GetTenant(), c.GetId()) != ""
-		if !taken && r.User(c.GetTenant(), c.GetUser()) != nil {
-			r.PutCredential(c)
-		}
+// addCredential stores c, unless its user is gone or another has it.
+func (r *restore) addCredential(c *state.Credential) {
+	taken := c.HasUniqueID() && r.UserByPasskey(c.GetTenant(), c.GetId()) != ""
+	if !taken && r.User(c.GetTenant(), c.GetUser()) != nil {
+		r.PutCredential(c)
 	}
 }
 

@@ -12,11 +12,23 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// RestoreReport describes the snapshot that PrepareRestore has made. It holds no secrets.
+// RestoreReport describes the state that a restore has made. It holds no secrets.
 type RestoreReport struct {
-	Size     int64           // bytes
+	Size     int64           // of the snapshot that PrepareRestore has written, in bytes
 	Changes  []RestoreChange // first those that may give access, then the other changes, then what stays as it is
+	Unlisted []ChangeCount   // those that Changes leaves out
 	Warnings []string
+}
+
+// maxListed limits the changes of one group in a report, which would otherwise need memory for each user.
+const maxListed = 100_000
+
+// ChangeCount counts the changes of one group. Each has its own limit, so millions of users cannot push the one client out that
+// gives access.
+type ChangeCount struct {
+	Kind, Outcome string
+	GivesAccess   bool
+	Count         int
 }
 
 // RestoreChange says what a restore does with a record that has changed since the backup.
@@ -52,8 +64,43 @@ func (r *restore) warn(format string, args ...any) {
 	r.report.Warnings = append(r.report.Warnings, fmt.Sprintf(format, args...))
 }
 
+// list adds a change to the report, or only counts it.
+func (r *restore) list(c RestoreChange) {
+	if n := len(r.setsBack); c.Kind == "user" && c.rank() < 2 && (n == 0 || r.setsBack[n-1] != c.Tenant) { // they come tenant by tenant
+		r.setsBack = append(r.setsBack, c.Tenant)
+	}
+
+	at := slices.IndexFunc(r.groups, func(g ChangeCount) bool {
+		return g.Kind == c.Kind && g.Outcome == c.Outcome && g.GivesAccess == c.GivesAccess
+	})
+	if at < 0 {
+		at = len(r.groups)
+		r.groups = append(r.groups, ChangeCount{Kind: c.Kind, Outcome: c.Outcome, GivesAccess: c.GivesAccess})
+	}
+	if r.groups[at].Count++; r.groups[at].Count <= r.staged.listAtMost {
+		r.report.Changes = append(r.report.Changes, c)
+	}
+}
+
+// countUnlisted says how many changes the report leaves out. It warns too, for a program that knows only the list.
+func (r *restore) countUnlisted() {
+	for _, g := range r.groups {
+		if g.Count -= r.staged.listAtMost; g.Count <= 0 {
+			continue
+		}
+		r.report.Unlisted = append(r.report.Unlisted, g)
+
+		access := ""
+		if g.GivesAccess {
+			access = ", which may give access"
+		}
+		r.warn("the list leaves out %d more records of the kind %q with the outcome %q%s", g.Count, g.Kind, g.Outcome, access)
+	}
+}
+
 // listDifferences compares the finished state with the running one, so the report cannot miss what any step has done.
 func (r *restore) listDifferences() {
+	r.large.Spill(0) // the staging learns of the restore's own writes from the store
 	for _, table := range state.Tables() {
 		ofCluster := false // so only a loss is news
 		switch table.Record.(type) {
@@ -66,21 +113,24 @@ func (r *restore) listDifferences() {
 			}
 		}
 
-		abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
-			row := r.Row(pair.Key)
+		r.eachPair(r.staged.spansToCompare(&table), func(pair state.RowPair) {
+			row := pair.Backup
+			if r.staged.ownWrites.MayHave(pair.Key) {
+				row = r.Row(pair.Key)
+			}
 			if ofCluster {
 				pair.Backup = row
 			}
 			if pair.Differs() || (state.RowPair{Backup: row, Running: pair.Running}).Differs() {
 				r.listRecord(table.Name, r.decode(&table, pair.Backup), r.decode(&table, pair.Running), r.decode(&table, row))
 			}
-			return nil
-		}))
+		})
 	}
 
 	slices.SortStableFunc(r.report.Changes, func(a, b RestoreChange) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Tenant, b.Tenant))
 	})
+	r.countUnlisted()
 	r.warnOfLosses()
 }
 
@@ -91,7 +141,7 @@ func (r *restore) listRecord(kind string, backup, running, restored proto.Messag
 			change.Outcome = outcome
 			change.GivesAccess = givesAccess
 			change.Fields = fields
-			r.report.Changes = append(r.report.Changes, change)
+			r.list(change)
 		}
 	}
 
@@ -232,8 +282,7 @@ func (r *restore) warnOfLosses() {
 			r.warn("the restore erases the audit log of the tenant %q, which then remains only in the safety backup; export the log first, or keep that file", id)
 		}
 		sources := must(r.running.ScimSources(id))
-		changesUser := func(c RestoreChange) bool { return c.Tenant == id && c.Kind == "user" && c.rank() < 2 }
-		if len(sources) > 0 && r.continues(id) && slices.ContainsFunc(r.report.Changes, changesUser) {
+		if len(sources) > 0 && r.continues(id) && slices.Contains(r.setsBack, id) {
 			r.warn("the SCIM sources of the tenant %q do not know that its users go back; let each send all its users again", id)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // keepRevocations adds the revocations that the backup lacks. Those of other servers' tokens and assertions still matter.
@@ -42,22 +43,25 @@ func (r *restore) endTokens(tenant string) {
 	r.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: state.RevocationExpiry(r.now/1000, lifetime),
 	})
-	r.stopLostNames(tenant)
 }
 
 // stopLostNames refuses the assertions so far for the built-in users whom the restore removes or renames.
-func (r *restore) stopLostNames(tenant string) {
-	issuers := r.running.TrustedIssuers(tenant)
-	if !slices.ContainsFunc(issuers, (*state.TrustedIssuer).GetMapToUser) {
+func (r *restore) stopLostNames() {
+	if !slices.ContainsFunc(r.Tenants(), func(t *state.Tenant) bool { return r.mapsToUsers(t.GetId()) }) {
 		return
 	}
-	abortOn(r.running.EachUserOfStore(tenant, "", func(old *state.User) error {
-		next := r.User(tenant, old.GetId())
-		if next.GetUsername() != old.GetUsername() {
-			r.stopNames(tenant, mappedNames(issuers, old), state.AssertedName.StopMarker, 0)
+	eachChanged(r, func(tenant string, _, old *state.User) {
+		if old == nil || old.GetStore() != "" || !r.HasTenant(tenant) || !r.mapsToUsers(tenant) {
+			return
 		}
-		return nil
-	}))
+		if r.User(tenant, old.GetId()).GetUsername() != old.GetUsername() {
+			r.stopNames(tenant, mappedNames(r.running.TrustedIssuers(tenant), old), state.AssertedName.StopMarker, 0)
+		}
+	})
+}
+
+func (r *restore) mapsToUsers(tenant string) bool {
+	return slices.ContainsFunc(r.running.TrustedIssuers(tenant), (*state.TrustedIssuer).GetMapToUser)
 }
 
 // replaceKeysOfReturning takes its keys and SCIM tokens from a tenant that was gone, since no rotation or revocation could reach
@@ -110,7 +114,7 @@ func (r *restore) renewAPIKeys() {
 	defer backup.Close()
 	defer running.Close()
 	table := tableOf(&state.APIKey{})
-	abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+	r.eachPair([]storage.Span{storage.TableSpan(table.Number)}, func(pair state.RowPair) {
 		older, newer := r.decode(table, pair.Backup).(*state.APIKey), r.decode(table, pair.Running).(*state.APIKey)
 		var k *state.APIKey
 		switch {
@@ -128,8 +132,7 @@ func (r *restore) renewAPIKeys() {
 		} else if stored != nil {
 			r.revokeAPIKey(stored)
 		}
-		return nil
-	}))
+	})
 }
 
 // mayReturn reports whether a key of the backup works although the running cluster lacks it. In the cluster's own past, only a restore

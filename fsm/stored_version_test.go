@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // TestEachRecordIsFoundByItsKeyParts checks that the options (key_part) agree with the keys under which rows are written.
@@ -21,7 +22,7 @@ func TestEachRecordIsFoundByItsKeyParts(t *testing.T) {
 		}
 
 		rows := 0
-		require.NoError(t, table.EachPair(v, v, func(pair state.RowPair) error {
+		require.NoError(t, state.EachPair(v.Store(), v.Store(), []storage.Span{storage.TableSpan(table.Number)}, func(pair state.RowPair) error {
 			rows++
 			record, err := table.DecodeRecord(pair.Running)
 			require.NoError(t, err)

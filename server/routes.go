@@ -280,6 +280,7 @@ func (s *Server) clusterOperations() adminapi.Cluster {
 			_, err := n.Backup(ctx, w)
 			return err
 		},
+		LastRestore: n.LastRestore,
 		Quorum:      n.ReadQuorum,
 		Setup:       s.describeSetup(),
 		Metrics:     s.collectCounters,

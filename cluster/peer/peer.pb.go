@@ -107,6 +107,7 @@ type Outcome struct {
 	Code          uint32                 `protobuf:"varint,2,opt,name=code,proto3" json:"code,omitempty"`
 	Results       []byte                 `protobuf:"bytes,3,opt,name=results,proto3" json:"results,omitempty"`
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Restoring     bool                   `protobuf:"varint,1850,opt,name=restoring,proto3" json:"restoring,omitempty"` // with code 1: a restore has paused all writes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,6 +168,13 @@ func (x *Outcome) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Outcome) GetRestoring() bool {
+	if x != nil {
+		return x.Restoring
+	}
+	return false
 }
 
 type ReadIndexRequest struct {
@@ -1091,12 +1099,13 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1c\n" +
 	"\tenvelopes\x18\x03 \x01(\fR\tenvelopes\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\"\n" +
-	"\ftraceparents\x18\x05 \x03(\tR\ftraceparents\"_\n" +
+	"\ftraceparents\x18\x05 \x03(\tR\ftraceparents\"~\n" +
 	"\aOutcome\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\rR\x04code\x12\x18\n" +
 	"\aresults\x18\x03 \x01(\fR\aresults\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"~\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1d\n" +
+	"\trestoring\x18\xba\x0e \x01(\bR\trestoring\"~\n" +
 	"\x10ReadIndexRequest\x12#\n" +
 	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fapplied_term\x18\x02 \x01(\x04R\vappliedTerm\x12\"\n" +

@@ -652,12 +652,19 @@ paths:
         Revocations, blocks, disabled states, secrets and the roles and groups that a user has lost never go back.
         `exact` shortens that list to the revocations. Read the answer of a `dry_run` first, which changes nothing.
 
-        The leader first saves a safety backup, and answers 503 `safety_backup_failed` if it cannot. `foreign` allows a
+        The call has no time limit, and writes pause only for its last step. The leader keeps the state that it replaces
+        as a safety backup, and answers 503 if it cannot, or if the disks lack room. `foreign` allows a
         snapshot from another cluster, unless the two have gone separate ways since an earlier restore. This cluster
         is then a silent copy until it is resumed, unless `replace` says that it takes the other's place.
 
         Nothing is restored if the caller's token ends first. The answer is 401 if it ends during the upload, and 403
         `forbidden` if it ends after that.
+
+        With `Accept: text/event-stream`, the response begins as soon as the upload has ended, which keeps a proxy from
+        closing the connection as idle. Each event is a JSON object with one member: `progress` (a `RestoreJob`) every
+        second, and in the end `result` (the usual answer) or `error` (`status`, `code` and `detail`).
+
+        A restore goes on if the caller leaves after the upload. `last_restore` in the status tells how it has ended.
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Foreign'
@@ -676,6 +683,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Restored'}
+            text/event-stream: {schema: {type: string}}
         <<: *action-problems
         '415': {$ref: 'common.yaml#/components/responses/P415'}
 components:
@@ -785,6 +793,7 @@ components:
         cluster_id: {type: string}
         version: {type: string}
         last_backup: {$ref: '#/components/schemas/StoredBackup'}
+        last_restore: {$ref: '#/components/schemas/RestoreJob'}
         queued_writes: {type: integer}
         clock_ms: {type: integer, format: int64}
         last_contact_ms: {type: integer, format: int64, description: 'Milliseconds since the last contact with the leader. 0 on the leader, -1 if there was no contact yet'}
@@ -929,6 +938,29 @@ components:
       required: [rotated]
       properties:
         rotated: {type: array, items: {type: string, enum: [nodes, gateways]}}
+    RestoreJob:
+      type: object
+      description: |-
+        The running restore or dry run, or else the last restore. If another node has led it, or the leader has restarted
+        since, only a restore that is done shows, with its time and epoch
+      required: [state]
+      properties:
+        state: {type: string, description: '`running`, `done`, `failed` (nothing was changed), or `unknown` while the cluster has not decided'}
+        phase: {type: string, description: '`reading`, `copying`, `sending`, `comparing`, `installing` (writes are paused) or `saving`'}
+        bytes: {type: integer, format: int64, description: Done in this phase}
+        size: {type: integer, format: int64, description: 'Of this phase, if it is known'}
+        dry_run: {type: boolean}
+        node_id: {type: string, description: The leader that does it}
+        began_at: {type: integer, format: int64}
+        ended_at: {type: integer, format: int64}
+        epoch: {type: integer, format: int64}
+        error: {type: string}
+        safety_backup:
+          type: object
+          required: [node_id, file]
+          properties:
+            node_id: {type: string}
+            file: {type: string}
     Restored:
       type: object
       required: [epoch, index, revocation_head]
@@ -943,7 +975,9 @@ components:
             file: {type: string, description: The path within that node's data folder}
         changes:
           type: array
-          description: The differences. Those that may give access come first, and what stays as it is comes last
+          description: |-
+            The differences, at most 100,000 for each kind and outcome. Those that may give access come first, and what stays
+            as it is comes last
           items:
             type: object
             required: [kind, outcome]
@@ -973,6 +1007,17 @@ components:
                     removed: {type: array, items: {type: string}}
                     secret: {type: boolean, description: The values are not shown}
                     gives_access: {type: boolean}
+        unlisted:
+          type: array
+          description: How many differences `changes` leaves out
+          items:
+            type: object
+            required: [kind, outcome, count]
+            properties:
+              kind: {type: string}
+              outcome: {type: string}
+              gives_access: {type: boolean}
+              count: {type: integer}
         epoch: {type: integer, format: int64}
         index: {type: integer, format: int64}
         revocation_head: {type: integer, format: int64}

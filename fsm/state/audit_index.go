@@ -64,16 +64,6 @@ func (b *Batch) TrimAuditFeed(head *AuditHead, last uint64) {
 	b.putAuditHead(AuditFeed, head)
 }
 
-// DropFromAuditFeed removes the rows of some tenants from the feed. All others keep their positions.
-func (b *Batch) DropFromAuditFeed(isDropped func(tenant string) bool) {
-	abortOn(eachAuditSpan(b.w.Scan, 0, func(last uint64, span *AuditSpan) bool {
-		if isDropped(span.GetTenant()) {
-			b.delete(auditSpanKey(last))
-		}
-		return true
-	}))
-}
-
 func eachAuditSpan(scan scanner, from uint64, fn func(last uint64, span *AuditSpan) bool) error {
 	return scan(auditSpanKey(from), []byte{tableAuditFeed + 1}, func(key, value []byte) error {
 		span, err := decodeRow[AuditSpan](tableAuditFeed, value)

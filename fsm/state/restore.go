@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"slices"
+
+	"github.com/minio/highwayhash"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -20,6 +23,8 @@ const (
 	// RestoreChecked takes the backup's rows, because each use checks them against the revocations, the epoch or
 	// the time of the last restore.
 	RestoreChecked
+	// RestoreDropped leaves the backup's rows out, because the restore would end them all, and they are many.
+	RestoreDropped
 	// RestoreDerived is for an index or a count, which changes with the records that it describes.
 	RestoreDerived
 	// RestoreMerged is RestoreListed for records with something that never goes back, such as a secret.
@@ -27,13 +32,15 @@ const (
 	// RestoreRunning takes the running cluster's rows. It takes the backup's where the cluster knows nothing
 	// newer: on new machines, and for a deleted tenant.
 	RestoreRunning
+	// RestoreLog is RestoreRunning for the audit log, which is too large to be compared. Its rows must not expire.
+	RestoreLog
 	// RestoreLocal takes the running cluster's rows, also on new machines.
 	RestoreLocal
 	// RestoreBoth keeps the rows of both sides.
 	RestoreBoth
 	// RestoreNone empties the table.
 	RestoreNone
-	// RestoreCustom is for a table that has its own step in fsm.PrepareRestore.
+	// RestoreCustom is for a table that has its own step in the restore.
 	RestoreCustom
 )
 
@@ -53,11 +60,69 @@ func (t *Table) TenantOf(key []byte) string {
 	return ""
 }
 
-// EachPair calls fn for each key of the table that either view has, in key order, and returns the first error.
-// It reads from disk, and does not see uncommitted writes. fn may keep the pair.
-func (t *Table) EachPair(backup, running *View, fn func(RowPair) error) error {
-	older := rowCursor{db: backup.db.DB, from: []byte{t.Number}}
-	newer := rowCursor{db: running.db.DB, from: []byte{t.Number}}
+// TablesRestored returns the numbers of the tables with any of these rules, in ascending order.
+func TablesRestored(rules ...RestoreRule) (numbers []byte) {
+	for _, t := range tables {
+		if slices.Contains(rules, t.Restore) {
+			numbers = append(numbers, t.Number)
+		}
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+var droppedTables = TablesRestored(RestoreDropped)
+
+// IsDroppedInRestore reports whether a row is in a table with the rule RestoreDropped, or schedules the expiry of such a row.
+func IsDroppedInRestore(key []byte) bool {
+	const expiryPrefix = 9 // the table and the minute
+	if key[0] == tableExpiry && len(key) > expiryPrefix {
+		key = key[expiryPrefix:]
+	}
+	return slices.Contains(droppedTables, key[0])
+}
+
+// TenantOfLogRow returns the tenant whose audit log a row of a table with the rule RestoreLog belongs to. isFeed is true for the rows
+// that number the logs of all tenants.
+func TenantOfLogRow(key, value []byte) (tenant string, isFeed bool) {
+	if key[0] == tableAuditFeed {
+		return decodeOrEmpty(value, &AuditSpan{}).GetTenant(), true
+	}
+	return keyPart(key, 0), false
+}
+
+// Ancestry holds the records of a state that show what it has in common with another.
+type Ancestry struct {
+	Cluster *Cluster
+	Tenants []*Tenant
+}
+
+// Ancestry returns that of v.
+func (v *View) Ancestry() Ancestry { return Ancestry{v.Cluster(), v.Tenants()} }
+
+// AddRow takes what it needs from an encoded row. Those rows sort before all of the audit log.
+func (a *Ancestry) AddRow(key, value []byte) {
+	switch key[0] {
+	case tableCluster:
+		a.Cluster = decodeOrEmpty(value, &Cluster{})
+	case tableTenants:
+		a.Tenants = append(a.Tenants, decodeOrEmpty(value, &Tenant{}))
+	}
+}
+
+// Rows is a store or a snapshot of one.
+type Rows interface {
+	ScanSpans(spans []storage.Span, fn func(key, value []byte) error) error
+}
+
+// Store returns the store behind v, which is at least as new as v. It is for a restore, which works on whole tables.
+func (v *View) Store() *storage.DB { return v.db.DB }
+
+// EachPair calls fn for each key within spans that either side has, in key order, and returns the first error. The spans must be in
+// order and apart from each other. fn may keep the pair.
+func EachPair(backup, running Rows, spans []storage.Span, fn func(RowPair) error) error {
+	older := rowCursor{rows: backup, left: slices.Clone(spans)}
+	newer := rowCursor{rows: running, left: slices.Clone(spans)}
 	for {
 		if err := errors.Join(older.fill(), newer.fill()); err != nil {
 			return err
@@ -78,28 +143,38 @@ func (t *Table) EachPair(backup, running *View, fn func(RowPair) error) error {
 // cursorPage is how many rows a rowCursor holds in memory.
 const cursorPage = 256
 
-// rowCursor reads one table page by page.
+// rowCursor reads some spans page by page.
 type rowCursor struct {
-	db           *storage.DB
-	from         []byte // the first key of the next page; nil at the end
+	rows         Rows
+	left         []storage.Span // what lies behind this page
 	keys, values [][]byte
 }
 
 func (c *rowCursor) fill() error {
-	if len(c.keys) > 0 || c.from == nil {
+	if len(c.keys) > 0 || len(c.left) == 0 {
 		return nil
 	}
-	lower := c.from
-	c.from = nil
-	return c.db.Scan(lower, []byte{lower[0] + 1}, func(key, value []byte) error {
+	var next []byte
+	err := c.rows.ScanSpans(c.left, func(key, value []byte) error {
 		if len(c.keys) == cursorPage {
-			c.from = bytes.Clone(key)
+			next = bytes.Clone(key)
 			return storage.ErrStop
 		}
-		c.keys = append(c.keys, bytes.Clone(key))
-		c.values = append(c.values, append([]byte{}, value...)) // an empty value must not become nil
+		row := slices.Concat(key, value)
+		c.keys = append(c.keys, row[:len(key):len(key)])
+		c.values = append(c.values, row[len(key):]) // an empty value does not become nil
 		return nil
 	})
+	if next == nil {
+		c.left = nil
+		return err
+	}
+
+	for bytes.Compare(c.left[0].Upper, next) <= 0 {
+		c.left = c.left[1:]
+	}
+	c.left[0].Lower = next
+	return err
 }
 
 func (c *rowCursor) nextKey() []byte {
@@ -157,4 +232,30 @@ func (b *Batch) UnindexUser(u *User) {
 	b.indexAddress(u, nil)
 	b.indexStore(u, nil)
 	b.indexScimUser(u, nil)
+}
+
+// LargeBatch is a batch on a scratch store that need not fit into memory. It is not atomic.
+type LargeBatch struct {
+	*Batch
+	store *storage.DB
+}
+
+// NewLargeBatch starts a batch on top of v. frozen is the result of v.Fork, and answers the reads that do not see a batch's own writes.
+func NewLargeBatch(v, frozen *View) LargeBatch {
+	b := NewBatch(v)
+	b.db = frozen.db
+	return LargeBatch{b, v.db.DB}
+}
+
+// Spill moves the writes so far to the store, if they have more than limit bytes. It must not run within a scan of the batch.
+func (b LargeBatch) Spill(limit int) {
+	if len(b.changes) <= limit {
+		return
+	}
+	abortOn(b.w.Commit())
+	b.w.Close()
+	b.w = b.store.NewBatch()
+
+	sum := highwayhash.Sum(b.changes, chainKey)
+	b.changes = append(b.changes[:0], sum[:]...)
 }

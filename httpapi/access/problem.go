@@ -104,6 +104,8 @@ func ResponseError(err error) error {
 		return httpapi.NewProblem(fasthttp.StatusUnprocessableEntity, code, target.Field, "%s", target.Detail)
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		return oauth.OutcomeUnknown.Withf("%s", command.ErrOutcomeUnknown).WithRetryAfter(retryAfter)
+	case errors.Is(err, command.ErrRestoring):
+		return oauth.TemporarilyUnavailable.Withf("%s", command.ErrRestoring).WithRetryAfter(retryAfter)
 	case errors.Is(err, command.ErrUnavailable):
 		return oauth.TemporarilyUnavailable.Withf("%s", command.ErrUnavailable).WithRetryAfter(retryAfter)
 	case errors.As(err, &reject):

@@ -151,6 +151,8 @@ type Cluster struct {
 	// Backup writes the whole state. It confirms that the state is current before it writes the first byte.
 	Backup  func(ctx context.Context, w io.Writer) error
 	Restore func(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error)
+	// LastRestore returns the running restore, or else the last one, or nil. It is optional.
+	LastRestore func(ctx context.Context) *member.RestoreJob
 	// Sealing asks all members for their sealing keys.
 	Sealing func(ctx context.Context) []member.Sealing
 	// Metrics returns each node's counters by node ID. It omits nodes that do not respond.

@@ -107,14 +107,28 @@ func (p *backupTransfer) recordResult(err error, epoch uint64, now time.Time) {
 	}
 
 	p.backup.State = "failed"
-	var refusal *oauth.Error
-	if problem, ok := httpapi.AsProblem(access.MapError(err)); ok {
-		p.backup.Error = problem.Detail
-	} else if errors.As(access.MapError(err), &refusal) {
-		p.backup.Error = refusal.Description()
-	} else if errors.Is(err, io.ErrClosedPipe) {
-		p.backup.Error = "the caller disconnected before the transfer finished"
-	} else {
-		p.backup.Error = "internal error; see the node's log"
+	p.backup.Error = describeFailure(err).Detail
+}
+
+// failure is the part of a problem document that describes an error outside a response of its own.
+type failure struct {
+	Status int    `json:"status"`
+	Code   string `json:"code"`
+	Detail string `json:"detail"`
+}
+
+func describeFailure(err error) failure {
+	mapped := access.MapError(err)
+	if problem, ok := httpapi.AsProblem(mapped); ok {
+		return failure(problem)
 	}
+	refusal, ok := errors.AsType[*oauth.Error](mapped)
+	switch {
+	case ok:
+	case errors.Is(err, io.ErrClosedPipe):
+		refusal = oauth.ServerError.With("the caller disconnected before the transfer finished")
+	default:
+		refusal = oauth.ServerError.With("internal error; see the node's log")
+	}
+	return failure{refusal.Status(), string(refusal.Code()), refusal.Description()}
 }

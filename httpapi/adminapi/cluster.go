@@ -57,6 +57,9 @@ func (a *api) readStatus(ctx context.Context) member.Status {
 	if a.Cluster.Quorum != nil {
 		s.Quorum = a.Cluster.Quorum(ctx)
 	}
+	if a.Cluster.LastRestore != nil {
+		s.LastRestore = a.Cluster.LastRestore(ctx)
+	}
 	if warning := s.Quorum.Warning(); warning != "" {
 		s.Warnings = append(s.Warnings, warning)
 	}

@@ -2,8 +2,6 @@ package adminapi
 
 import (
 	"bufio"
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -14,15 +12,13 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
 const (
-	// snapshotTimeout limits the time to save or restore a snapshot.
-	snapshotTimeout = time.Hour
+	// snapshotTimeout is no limit in practice, since a transfer that stalls ends anyway. A route must have one.
+	snapshotTimeout = 30 * 24 * time.Hour
 	// stallTimeout ends a transfer whose caller sends or takes nothing. It would keep others from theirs, even without a token.
 	stallTimeout = time.Minute
 	// maxBackups limits concurrent backups, because each keeps old store files from being deleted.
@@ -160,102 +156,4 @@ func (s *responseStream) Close() error {
 	err := s.pipe.Close()
 	<-s.done
 	return err
-}
-
-// restoreSnapshot verifies an uploaded snapshot and restores the whole cluster from it. The query
-// holds the member.RestoreOptions.
-func (a *api) restoreSnapshot(r *request) error {
-	foreign, err1 := r.boolParam("foreign")
-	exact, err2 := r.boolParam("exact")
-	dryRun, err3 := r.boolParam("dry_run")
-	replace, err4 := r.boolParam("replace")
-	if err := errors.Join(err1, err2, err3, err4); err != nil {
-		return err
-	}
-	stream, err := a.openUpload(r)
-	if err != nil {
-		return err
-	}
-	history := a.Backups
-	if dryRun { // it must not be listed as a restore
-		history = &Backups{}
-	}
-	restoring := history.beginTransfer("restore", stream.left, a.Now())
-	restoring.from = stream
-	options := member.RestoreOptions{Foreign: foreign, Replace: replace, Exact: exact, DryRun: dryRun}
-	restored, err := a.Cluster.Restore(r.ctx, restoring, options)
-	err = stream.explain(err)
-	restoring.recordResult(err, restored.Epoch, a.Now())
-	if err != nil {
-		return err
-	}
-	if dryRun {
-		return r.writeJSON(fasthttp.StatusOK, restored)
-	}
-	httpapi.KeepResponse(r.RequestCtx) // this request began on the store that it has replaced
-
-	// The restore's own row names no caller. Her access token has just ended, so it must not be checked again.
-	caller, _ := authz.PrincipalFrom(r.ctx)
-	caller.Recheck = nil
-	if err := audit.RecordAction(authz.WithPrincipal(r.ctx, caller), a.Propose, "restore", "snapshot", ""); err != nil {
-		// An error would hide the list of changes, and make the operator restore again.
-		restored.Warnings = append(restored.Warnings, "the restore is done, but the audit row with your name may be missing")
-	}
-	return r.writeJSON(fasthttp.StatusOK, restored)
-}
-
-// openUpload returns the snapshot in the request's body, if the caller may restore.
-func (a *api) openUpload(r *request) (*upload, error) {
-	media, _, _ := bytes.Cut(r.Request.Header.ContentType(), []byte(";"))
-	if string(bytes.TrimSpace(media)) != octets {
-		return nil, httpapi.NewProblem(fasthttp.StatusUnsupportedMediaType, "unsupported_media_type", "", "send the snapshot as %s", octets)
-	}
-	if err := authz.CheckEffects(r.ctx, authz.Snapshots); err != nil {
-		return nil, err
-	}
-	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
-	checkLocally := a.watchAccess(r, state.Local)
-	recheck := func(isLast bool) error {
-		if isLast { // this node may lag
-			return a.recheckAccess(r)
-		}
-		return checkLocally()
-	}
-	return &upload{request: r, in: httpapi.BodyReader(r.RequestCtx), left: size, recheck: recheck}, nil
-}
-
-// explain replaces the error of a restore whose upload has failed.
-func (u *upload) explain(err error) error {
-	if u.refused != nil {
-		return u.refused
-	}
-	if u.failed != nil && err != nil {
-		return invalidField("", "the snapshot upload was incomplete; nothing was changed, send it again")
-	}
-	return err
-}
-
-// upload wraps a request body and records whether reading it failed or ended early.
-type upload struct {
-	request *request
-	in      io.Reader
-	left    int64 // bytes still expected
-	failed  error
-	// recheck fails if the caller has lost its right. It could hold the last bytes back until then.
-	recheck func(isLast bool) error
-	refused error
-}
-
-// Read reads from the request body, and records a read error or a premature end in u.failed.
-func (u *upload) Read(p []byte) (int, error) {
-	_ = u.request.SetReadDeadline(time.Now().Add(stallTimeout))
-	n, err := u.in.Read(p)
-	if u.refused = cmp.Or(u.refused, u.request.ctx.Err(), u.recheck(errors.Is(err, io.EOF))); u.refused != nil {
-		return 0, u.refused
-	}
-	u.left -= int64(n)
-	if err != nil && (u.left > 0 || !errors.Is(err, io.EOF)) {
-		u.failed = err
-	}
-	return n, err
 }

@@ -200,6 +200,8 @@ func TranslateError(err error) error {
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		return oauth.OutcomeUnknown.Withf("%s", command.ErrOutcomeUnknown).WithRetryAfter(retryAfter)
+	case errors.Is(err, command.ErrRestoring):
+		return oauth.TemporarilyUnavailable.Withf("%s", command.ErrRestoring).WithRetryAfter(retryAfter)
 	case errors.Is(err, command.ErrUnavailable):
 		return oauth.TemporarilyUnavailable.Withf("%s", command.ErrUnavailable).WithRetryAfter(retryAfter)
 	case errors.Is(err, seal.ErrBusy):

@@ -4313,9 +4313,39 @@ type ResetLink struct {
 	URL string `json:"url"`
 }
 
+// RestoreJob The running restore or dry run, or else the last restore. If another node has led it, or the leader has restarted
+// since, only a restore that is done shows, with its time and epoch
+type RestoreJob struct {
+	BeganAt *int64 `json:"began_at,omitzero"`
+
+	// Bytes Done in this phase
+	Bytes   *int64 `json:"bytes,omitzero"`
+	DryRun  *bool  `json:"dry_run,omitzero"`
+	EndedAt *int64 `json:"ended_at,omitzero"`
+	Epoch   *int64 `json:"epoch,omitzero"`
+	Error   string `json:"error,omitzero"`
+
+	// NodeID The leader that does it
+	NodeID string `json:"node_id,omitzero"`
+
+	// Phase `reading`, `copying`, `sending`, `comparing`, `installing` (writes are paused) or `saving`
+	Phase        string `json:"phase,omitzero"`
+	SafetyBackup struct {
+		File   string `json:"file"`
+		NodeID string `json:"node_id"`
+	} `json:"safety_backup,omitzero"`
+
+	// Size Of this phase, if it is known
+	Size *int64 `json:"size,omitzero"`
+
+	// State `running`, `done`, `failed` (nothing was changed), or `unknown` while the cluster has not decided
+	State string `json:"state"`
+}
+
 // Restored defines model for Restored.
 type Restored struct {
-	// Changes The differences. Those that may give access come first, and what stays as it is comes last
+	// Changes The differences, at most 100,000 for each kind and outcome. Those that may give access come first, and what stays
+	// as it is comes last
 	Changes []struct {
 		// Fields How the restored record differs from the present one, or for `kept` from the snapshot's
 		Fields []struct {
@@ -4352,6 +4382,14 @@ type Restored struct {
 		File   string `json:"file"`
 		NodeID string `json:"node_id"`
 	} `json:"safety_backup,omitzero"`
+
+	// Unlisted How many differences `changes` leaves out
+	Unlisted []struct {
+		Count       int    `json:"count"`
+		GivesAccess *bool  `json:"gives_access,omitzero"`
+		Kind        string `json:"kind"`
+		Outcome     string `json:"outcome"`
+	} `json:"unlisted,omitzero"`
 
 	// Warnings Consequences that you may not expect, such as a backup with another issuer
 	Warnings []string `json:"warnings,omitzero"`
@@ -4935,7 +4973,11 @@ type Status struct {
 	// LastContactMs Milliseconds since the last contact with the leader. 0 on the leader, -1 if there was no contact yet
 	LastContactMs *int64 `json:"last_contact_ms,omitzero"`
 	LastIndex     *int64 `json:"last_index,omitzero"`
-	LeaderID      string `json:"leader_id"`
+
+	// LastRestore The running restore or dry run, or else the last restore. If another node has led it, or the leader has restarted
+	// since, only a restore that is done shows, with its time and epoch
+	LastRestore RestoreJob `json:"last_restore,omitzero"`
+	LeaderID    string     `json:"leader_id"`
 
 	// LeaderRegions The regions that should hold the leader, the best first
 	LeaderRegions []string `json:"leader_regions,omitzero"`

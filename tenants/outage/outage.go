@@ -229,8 +229,8 @@ func (g *Gate) proposeOrEnter(ctx context.Context, r *Request, c command.Command
 	}
 
 	failed := errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)
-	// The leader keeps confirming a node that only lacks disk space, so no bound would ever end.
-	if failed && !errors.Is(err, space.ErrNoSpace) {
+	// The leader keeps confirming a node that only lacks disk space or waits for a restore, so no bound would ever end.
+	if failed && !errors.Is(err, space.ErrNoSpace) && !errors.Is(err, command.ErrRestoring) {
 		g.enter(ctx, r)
 	}
 	return result, err

@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -11,6 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/httpapi/oauthapi"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -165,4 +169,44 @@ func TestReceiptsWaitForATenantWhoseShareARestoreHasEnded(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, reach, 1)
 	assert.Equal(t, []any{"acme", v.Head()}, []any{reach[0].GetTenant(), reach[0].GetSeq()})
+}
+
+func TestAFollowerReportsOnARestoreByEvents(t *testing.T) {
+	t.Parallel()
+	leader := apitest.StartDev(t)
+	root := adminOf(t, leader)
+	token := root.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`).Field("token")
+	second := apitest.Start(t, map[string]string{"dev": "true", "non-voter": "true", "join": leader.URL, "join-token": token})
+	follower := NewClient(t, second.URL, root.Auth)
+	backup := follower.Await(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	restore := func(query, body string) (first, last string) {
+		answer := follower.Await(200, "POST", "/admin/v1/cluster/snapshot"+query, body,
+			"Content-Type", "application/octet-stream", "Accept", "text/event-stream")
+		events := strings.Split(strings.TrimSpace(answer.Body), "\n\n")
+		return events[0], events[len(events)-1]
+	}
+
+	first, last := restore("?dry_run=true", backup)
+	assert.Equal(t, `data: {"progress":{"state":"running"}}`, first)
+	assert.Regexp(t, `^data: {"result":{.*"dry_run":true`, last)
+	assert.NotContains(t, follower.Await(200, "GET", "/admin/v1/cluster/status", nil).Body, "last_restore")
+
+	_, last = restore("", backup[:len(backup)-1])
+	assert.Regexp(t, `^data: {"error":{"status":422,"code":"bad_snapshot","detail":"nothing was changed`, last)
+	assert.Contains(t, follower.Await(200, "GET", "/admin/v1/cluster/status", nil).Body, `"last_restore":{"state":"failed"`)
+
+	_, last = restore("", backup)
+	assert.Regexp(t, `^data: {"result":{"epoch":2,.*"safety_backup"`, last)
+	assert.Regexp(t, `"last_restore":{"state":"done",.*"epoch":2`, follower.Await(200, "GET", "/admin/v1/cluster/status", nil).Body)
+}
+
+func TestEveryDoorNamesARestoreThatPausesWrites(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []error{command.ErrUnavailable, member.ErrStale} {
+		err := fmt.Errorf("%w: %w", cause, command.ErrRestoring)
+		for _, refusal := range []error{oauthapi.TranslateError(err), access.ResponseError(err)} {
+			assert.ErrorContains(t, refusal, "temporarily_unavailable")
+			assert.ErrorContains(t, refusal, "being restored from a backup")
+		}
+	}
 }

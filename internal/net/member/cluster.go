@@ -25,7 +25,8 @@ type Status struct {
 
 	Region        string        `json:"region,omitempty"`
 	LeaderRegions []string      `json:"leader_regions,omitempty"`
-	LastBackup    *StoredBackup `json:"last_backup,omitempty"` // set only for the admin API
+	LastBackup    *StoredBackup `json:"last_backup,omitempty"`  // set only for the admin API
+	LastRestore   *RestoreJob   `json:"last_restore,omitempty"` // the same
 
 	*Quorum // set only by the admin API, and only if the leader answers
 }
@@ -75,11 +76,54 @@ type RestoreResult struct {
 	Head   uint64 `json:"revocation_head"`
 	DryRun bool   `json:"dry_run,omitempty"`
 	// SafetyBackup is nil after a dry run.
-	SafetyBackup *SafetyBackup   `json:"safety_backup,omitempty"`
-	Changes      []RestoreChange `json:"changes,omitempty"`
+	SafetyBackup *SafetyBackup     `json:"safety_backup,omitempty"`
+	Changes      []RestoreChange   `json:"changes,omitempty"`
+	Unlisted     []UnlistedChanges `json:"unlisted,omitempty"`
 	// Warnings lists consequences of the restore that the operator may not expect.
 	Warnings []string `json:"warnings,omitempty"`
 }
+
+// UnlistedChanges counts the changes of one kind and outcome for which a RestoreResult has no room.
+type UnlistedChanges struct {
+	Kind        string `json:"kind"`
+	Outcome     string `json:"outcome"`
+	GivesAccess bool   `json:"gives_access,omitempty"`
+	Count       int    `json:"count"`
+}
+
+// RestoreJob says how far a restore has come, or how it has ended. Times are in Unix seconds.
+type RestoreJob struct {
+	State   string `json:"state"`
+	Phase   string `json:"phase,omitempty"` // while it runs
+	Bytes   int64  `json:"bytes,omitempty"` // done in this phase
+	Size    int64  `json:"size,omitempty"`  // of this phase, if that is known
+	DryRun  bool   `json:"dry_run,omitempty"`
+	Node    string `json:"node_id,omitempty"` // the leader that does it
+	BeganAt int64  `json:"began_at,omitempty"`
+	EndedAt int64  `json:"ended_at,omitempty"`
+	Epoch   uint64 `json:"epoch,omitempty"` // the one that it has begun
+	Error   string `json:"error,omitempty"`
+
+	SafetyBackup *SafetyBackup `json:"safety_backup,omitempty"`
+}
+
+// The values of RestoreJob.State.
+const (
+	RestoreRunning = "running"
+	RestoreDone    = "done"
+	RestoreFailed  = "failed"  // nothing was changed
+	RestoreUnknown = "unknown" // the leader has lost its office in the last step, and the epoch tells the outcome
+)
+
+// The values of RestoreJob.Phase, in their order.
+const (
+	PhaseReading    = "reading"
+	PhaseCopying    = "copying" // the audit log
+	PhaseSending    = "sending" // to the other nodes
+	PhaseComparing  = "comparing"
+	PhaseInstalling = "installing" // only this one pauses writes
+	PhaseSaving     = "saving"     // the safety backup
+)
 
 // SafetyBackup says where to find the state that a restore has replaced.
 type SafetyBackup struct {

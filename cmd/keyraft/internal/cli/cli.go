@@ -75,6 +75,7 @@ type console struct {
 	Redraw       bool            // Err is a terminal, so the progress line may be redrawn
 	Progress     progress.Pace   // when the progress line is printed; the zero value means never
 	RetryTimeout time.Duration   // how long to retry while the cluster returns 503
+	IdleTimeout  time.Duration   // how long a stream may stall; 0: a minute
 	Version      string          // from the linker; if empty, the version of the module applies
 	Reload       process.Reload  // set by the commands that run a node or a gateway
 	Hurry        <-chan struct{} // set by the commands that run a node or a gateway

@@ -35,8 +35,6 @@ const (
 	defaultAddr = "http://127.0.0.1:9763"
 	// callTimeout is the timeout of one request, including any wait for gateways.
 	callTimeout = 90 * time.Second
-	// idleTimeout is how long a stream, such as a snapshot, may stall before it is aborted.
-	idleTimeout = time.Minute
 	// maxResponseBytes limits the size of a JSON response.
 	maxResponseBytes = 32 << 20
 )

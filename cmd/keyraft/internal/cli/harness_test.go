@@ -112,6 +112,7 @@ type cliCall struct {
 	terminal bool
 	deps     deps
 	timeout  time.Duration
+	idle     time.Duration
 }
 
 // cliResult holds the exit code and output of a run.
@@ -128,7 +129,7 @@ func (c cliCall) run(t *testing.T) cliResult {
 	code := run(ctx, c.args, console{
 		In: strings.NewReader(c.stdin), Out: &out, Err: &errs,
 		Env:         func(name string) (string, bool) { v, ok := c.env[name]; return v, ok },
-		Interactive: c.terminal, RetryTimeout: c.timeout,
+		Interactive: c.terminal, RetryTimeout: c.timeout, IdleTimeout: c.idle,
 	}, c.deps)
 	return cliResult{code, out.String(), errs.String()}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -100,6 +101,11 @@ func (p printer) printObject(answer json.RawMessage) error {
 		var last admin.StoredBackup
 		if m.name == "last_backup" && json.Unmarshal(m.value, &last) == nil {
 			_, _ = fmt.Fprintf(t, "last_backup\t%s  %s\n", formatUnixTime(fmt.Append(nil, last.TakenAt)), oneLine(last.Location+" "+last.NodeID))
+			continue
+		}
+		var job member.RestoreJob
+		if m.name == "last_restore" && json.Unmarshal(m.value, &job) == nil {
+			_, _ = fmt.Fprintf(t, "last_restore\t%s\n", oneLine(formatRestoreJob(job)))
 			continue
 		}
 		var entries []json.RawMessage

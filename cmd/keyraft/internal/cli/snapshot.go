@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,6 +31,9 @@ func verifySnapshot(c console, r io.Reader, path string, size int64, inspect sna
 	return err
 }
 
+// idleTimeout returns how long a stream, such as a snapshot, may stall before it is aborted. It has no other time limit.
+func (c console) idleTimeout() time.Duration { return cmp.Or(c.IdleTimeout, time.Minute) }
+
 // streamResponse is a response whose request is canceled if no data is transferred for too long.
 type streamResponse struct {
 	*http.Response
@@ -41,48 +46,50 @@ func (s *streamResponse) release() {
 	s.stop()
 }
 
-// openDownload is openStream for a request without a body, which it repeats as callPatiently does.
+// openDownload sends a request without a body, which it repeats as callPatiently does. The caller must release the response.
 func (a *api) openDownload(ctx context.Context, op admin.Operation) (*streamResponse, error) {
-	return sendPatiently(ctx, a, requestOf(op), func(node *api) (*streamResponse, error) { return node.openStream(ctx, op, nil, -1) })
+	return sendPatiently(ctx, a, requestOf(op), func(node *api) (*streamResponse, error) {
+		watched, alive, stop := node.watchStream(ctx, func() bool { return false })
+		req, err := node.newRequest(watched, requestOf(op), nil)
+		if err != nil {
+			stop()
+			return nil, err
+		}
+		req.Header.Set("Accept", "application/octet-stream, application/problem+json")
+		return node.openStream(req, requestOf(op), alive, stop)
+	})
 }
 
-// openStream sends a request with a streamed body or response. body may be nil; otherwise it returns a reader
-// of size bytes, which must call alive after each read to reset the idle timeout. A status other than 2xx is
-// an error. The caller must release the response.
-func (a *api) openStream(ctx context.Context, op admin.Operation, body func(alive func()) io.Reader, size int64) (*streamResponse, error) {
+// watchStream returns a context that ends when alive has not been called for the idle timeout, unless mayWait then returns true.
+func (a *api) watchStream(ctx context.Context, mayWait func() bool) (_ context.Context, alive, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(idleTimeout, func() {
-		cancel(fmt.Errorf("no data was transferred for %s", idleTimeout))
-	})
-	alive := func() { timer.Reset(idleTimeout) }
-	stop := func() { timer.Stop(); cancel(nil) }
-
-	var reader io.Reader
-	if body != nil {
-		// After the last byte, the node needs time to verify and commit the snapshot.
-		reader = body(func() { timer.Reset(callTimeout) })
-	}
-	r := requestOf(op)
-	req, err := a.newRequest(ctx, r, reader)
-	if err != nil {
-		stop()
-		return nil, err
-	}
-	if body != nil {
-		req.Header.Set("Content-Type", "application/octet-stream")
-		req.ContentLength = size
-	} else {
-		req.Header.Set("Accept", "application/octet-stream, application/problem+json")
-	}
-
-	resp, err := a.do(req) // its error has the cause of ctx
-	if err != nil {
-		stop()
-		if body != nil && isUnanswered(err) && !r.isRead() {
-			return nil, withUnknownOutcome(err)
+	limit := a.io.idleTimeout()
+	timer := time.NewTimer(limit)
+	go func() {
+		defer timer.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-timer.C:
+			}
+			if !mayWait() {
+				cancel(fmt.Errorf("no data was transferred for %s", limit))
+			}
+			timer.Reset(limit)
 		}
+	}()
+	return ctx, func() { timer.Reset(limit) }, func() { cancel(nil) }
+}
+
+// openStream sends req, whose context, alive and stop come from watchStream. A status other than 2xx is an error.
+func (a *api) openStream(req *http.Request, r request, alive, stop func()) (*streamResponse, error) {
+	resp, err := a.do(req) // its error has the cause of the context
+	if err != nil {
+		stop()
 		return nil, err
 	}
+	alive()
 	if resp.StatusCode/100 != 2 {
 		answer, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // show as much as could be read
 		_ = resp.Body.Close()
@@ -90,6 +97,16 @@ func (a *api) openStream(ctx context.Context, op admin.Operation, body func(aliv
 		return nil, a.parseError(r, resp, answer)
 	}
 	return &streamResponse{resp, alive, stop}, nil
+}
+
+// sizeOf returns the size of r if it is a regular file, and otherwise 0.
+func sizeOf(r io.Reader) int64 {
+	if f, ok := r.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size()
+		}
+	}
+	return 0
 }
 
 func newSnapshotInspectCommand(c console, inspect snapshotInspector) *cobra.Command {
@@ -113,7 +130,7 @@ func newSnapshotInspectCommand(c console, inspect snapshotInspector) *cobra.Comm
 			}
 			defer func() { _ = f.Close() }() // only read
 
-			pr := c.startProgress("reading "+args[0], 0)
+			pr := c.startProgress("reading "+args[0], sizeOf(f))
 			header, err := inspect(pr.WrapReader(f, func() {}))
 			pr.Stop()
 			if err != nil {

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +35,11 @@ was deleted since comes back, disabled if it can be. Only these never go back:
 
 The command lists every other difference, first those that may give access, and asks before it
 goes on; a script needs --yes. The leader saves a safety backup, with which you can undo the
-restore.`,
+restore.
+
+The command shows its progress and waits as long as it takes. Writes pause only for the last
+step. Once the snapshot is sent, the restore goes on without the command, and 'keyraft operator
+status' shows how it has ended.`,
 		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap",
 		Args:    requireArgs("FILE"),
 		RunE: dial.forCluster().withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -118,46 +120,17 @@ func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, par
 	return a.out.write(text)
 }
 
-// maxRestoreReport limits the response to a restore, in bytes. It may list millions of records.
-const maxRestoreReport = 1 << 30
-
-// sendSnapshot posts all of f, and returns the response both decoded and as it came.
-func (a *api) sendSnapshot(
-	ctx context.Context, path string, f *io.SectionReader, params restoreParams,
-) (result member.RestoreResult, answer json.RawMessage, err error) {
-	pr := a.io.startProgress("sending "+path, f.Size())
-	body := func(alive func()) io.Reader { return pr.WrapReader(io.NewSectionReader(f, 0, f.Size()), alive) }
-	resp, err := a.openStream(ctx, admin.RestoreSnapshot(&params), body, f.Size())
-	pr.Stop()
-	if err != nil {
-		return result, nil, err
-	}
-	defer resp.release()
-
-	unreadable := func(err error) error {
-		return fmt.Errorf("read the response from %s: %w; check 'keyraft operator status'", a.currentNode(), err)
-	}
-	if answer, err = io.ReadAll(io.LimitReader(resp.Body, maxRestoreReport)); err != nil {
-		return result, nil, unreadable(err)
-	}
-	if err := json.Unmarshal(answer, &result); err != nil {
-		return result, nil, unreadable(err)
-	}
-	return result, bytes.TrimSpace(answer), nil
-}
-
 // formatRestore lists the differences under three headings, and ends with their numbers, since a long list scrolls away.
 func formatRestore(result member.RestoreResult) string {
 	headings := [...]string{"May give access", "Other changes", "Stays as it is now"}
 	var groups [len(headings)][]member.RestoreChange
 	for _, c := range result.Changes {
-		group := 1
-		if c.GivesAccess {
-			group = 0
-		} else if c.Outcome == "kept" || c.Outcome == "deleted" {
-			group = 2
-		}
+		group := groupOfChange(c.Outcome, c.GivesAccess)
 		groups[group] = append(groups[group], c)
+	}
+	counts := [...]int{len(groups[0]), len(groups[1]), len(groups[2])}
+	for _, u := range result.Unlisted { // a warning names them
+		counts[groupOfChange(u.Outcome, u.GivesAccess)] += u.Count
 	}
 
 	var out strings.Builder
@@ -165,7 +138,7 @@ func formatRestore(result member.RestoreResult) string {
 		if len(changes) == 0 {
 			continue
 		}
-		fmt.Fprintf(&out, "%s (%d)\n", headings[i], len(changes))
+		fmt.Fprintf(&out, "%s (%d)\n", headings[i], counts[i])
 		for _, c := range changes {
 			fmt.Fprintf(&out, "  %s\n", oneLine(formatChange(c)))
 			for _, f := range c.Fields {
@@ -178,8 +151,18 @@ func formatRestore(result member.RestoreResult) string {
 	for _, warning := range result.Warnings {
 		fmt.Fprintf(&out, "Warning: %s\n\n", oneLine(warning))
 	}
-	fmt.Fprintf(&out, "Changes: %d, of which %d may give access.\n", len(groups[0])+len(groups[1]), len(groups[0]))
+	fmt.Fprintf(&out, "Changes: %d, of which %d may give access.\n", counts[0]+counts[1], counts[0])
 	return out.String()
+}
+
+func groupOfChange(outcome string, givesAccess bool) int {
+	switch {
+	case givesAccess:
+		return 0
+	case outcome == "kept", outcome == "deleted":
+		return 2
+	}
+	return 1
 }
 
 var restoreOutcomes = map[string]string{

@@ -66,16 +66,23 @@ func proxyForS3(r *http.Request) (*url.URL, error) {
 	return http.ProxyFromEnvironment(r)
 }
 
-// downloadSnapshot passes a new snapshot of the cluster to store, which must verify it.
-func (a *api) downloadSnapshot(ctx context.Context, store func(io.Reader) (backup.Backup, error)) (backup.Backup, error) {
+// downloadSnapshot passes a new snapshot of the cluster to store, which must verify it. If store reads its copy back, it does so
+// through watch.
+func (a *api) downloadSnapshot(
+	ctx context.Context, store func(r io.Reader, watch func(io.Reader, int64) io.Reader) (backup.Backup, error),
+) (backup.Backup, error) {
 	resp, err := a.openDownload(ctx, admin.SaveSnapshot())
 	if err != nil {
 		return backup.Backup{}, err
 	}
 	defer resp.release()
 	pr := a.io.startProgress("saving the snapshot", resp.ContentLength)
-	defer pr.Stop()
-	saved, err := store(pr.WrapReader(resp.Body, resp.alive))
+	defer func() { pr.Stop() }()
+	saved, err := store(pr.WrapReader(resp.Body, resp.alive), func(stored io.Reader, size int64) io.Reader {
+		pr.Stop()
+		pr = a.io.startProgress("checking the stored copy", size)
+		return pr.WrapReader(stored, func() {})
+	})
 	if errors.Is(err, fsm.ErrSnapshot) {
 		err = fmt.Errorf("download from %s: %w; nothing was kept, try again", a.currentNode(), err)
 	}
@@ -83,7 +90,9 @@ func (a *api) downloadSnapshot(ctx context.Context, store func(io.Reader) (backu
 }
 
 func (a *api) saveSnapshot(ctx context.Context, to backup.Location, keep int) error {
-	saved, err := a.downloadSnapshot(ctx, func(r io.Reader) (backup.Backup, error) { return to.Save(ctx, r) })
+	saved, err := a.downloadSnapshot(ctx, func(r io.Reader, watch func(io.Reader, int64) io.Reader) (backup.Backup, error) {
+		return to.SaveWatched(ctx, r, watch)
+	})
 	if err != nil {
 		return err
 	}
@@ -116,7 +125,9 @@ func (a *api) printSnapshot(ctx context.Context, to outFile) error {
 		return err
 	}
 	defer release()
-	saved, err := a.downloadSnapshot(ctx, func(r io.Reader) (backup.Backup, error) { return backup.Verify(io.TeeReader(r, f)) })
+	saved, err := a.downloadSnapshot(ctx, func(r io.Reader, _ func(io.Reader, int64) io.Reader) (backup.Backup, error) {
+		return backup.Verify(io.TeeReader(r, f))
+	})
 	if err != nil {
 		return err
 	}
@@ -172,10 +183,8 @@ func openSnapshotFile(ctx context.Context, c console, source string) (_ *io.Sect
 		return nil, nil, err
 	}
 	closeSource := func() { _ = r.Close() } // only read
-	if f, ok := r.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			return io.NewSectionReader(f, 0, info.Size()), closeSource, nil
-		}
+	if f, ok := r.(*os.File); ok && sizeOf(f) > 0 {
+		return io.NewSectionReader(f, 0, sizeOf(f)), closeSource, nil
 	}
 	defer closeSource()
 
@@ -214,7 +223,9 @@ Keyraft cannot see whether the snapshot arrived. FILE may be in S3, or - for sta
 				return err
 			}
 			defer func() { _ = r.Close() }() // only read
-			stored, err := backup.Verify(r)
+			pr := api.io.startProgress("checking "+args[0], sizeOf(r))
+			stored, err := backup.Verify(pr.WrapReader(r, func() {}))
+			pr.Stop()
 			if err != nil {
 				return fmt.Errorf("%s: %w; take a new backup", args[0], err)
 			}
