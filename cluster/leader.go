@@ -212,7 +212,7 @@ func (n *Node) leaderJobs() []Job {
 
 // The rows that one Expire command removes. The writes that share its entry wait for them.
 const (
-	leastExpireRows = 128
+	leastExpireRows = 64
 	mostExpireRows  = 2048
 )
 

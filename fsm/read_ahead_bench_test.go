@@ -51,7 +51,7 @@ func BenchmarkFollower(b *testing.B) {
 		c.now += 86_400_000
 		rows := 0
 		for b.Loop() {
-			rows += int(times.apply(b, c.testNode, &command.Expire{UpTo: c.now, Limit: 128})[0].Generation)
+			rows += int(times.apply(b, c.testNode, &command.Expire{UpTo: c.now, Limit: 64})[0].Generation)
 		}
 		times.report(b, rows)
 	})
