@@ -19,7 +19,8 @@ import (
 func TestTheLogIsReadAheadInOrder(t *testing.T) {
 	t.Parallel()
 	machine, err := fsm.Open(fsm.Config{
-		Dir: t.TempDir(), Storage: storage.Options{FS: vfs.NewMem()}, Halt: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler),
+		Dir: t.TempDir(), Storage: storage.Options{FS: vfs.NewMem()},
+		Halt: func(err error) { t.Error(err) }, Logger: slog.New(slog.DiscardHandler),
 	})
 	require.NoError(t, err)
 	defer machine.Kill()

@@ -29,7 +29,7 @@ func newPopulation(n *testNode, users int) *population {
 		for i := first; i < min(first+256, users); i++ {
 			u := testUser(scatteredID("user", i, 0), fmt.Sprint("user", i))
 			u.Email = fmt.Sprintf("user%d@example.com", i)
-			u.Password = "$argon2id$v=19$m=19456,t=2,p=1$" + scatteredID("salt", i, 0) + scatteredID("password", i, 0) + scatteredID("password", i, 1)
+			u.Password = "$argon2id$v=19$m=19456,t=2,p=1$" + scatteredID("salt", i, 0) + strings.Repeat(scatteredID("password", i, 0), 2)
 			puts = append(puts, &command.PutUser{User: u})
 			c.users[i].generation = n.index + 1
 			logins = append(logins, c.startSession(i), c.redeemCode(i))
