@@ -212,3 +212,38 @@ func TestASafetyCheckpointStaysUntilItsFileIsWritten(t *testing.T) {
 		assert.Equal(t, head, header.Head)
 	})
 }
+
+func TestFollowersServeTheOldStateUntilARestoreIsCommitted(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		var spared atomic.Value // if set, the only node with room
+		c, inPause := startWithPauseHook(t, 3, tightDisks(func(node string) uint64 {
+			if only, _ := spared.Load().(string); only != "" && only != node {
+				return 100
+			}
+			return enoughSpace
+		}))
+		leader := c.AwaitLeader()
+		old, taken := mustBackup(t, leader)
+		*inPause = func() { spared.Store(leader.Name) }
+		restored := make(chan error, 1)
+		go func() {
+			_, err := leader.Restore(t.Context(), bytes.NewReader(old), member.RestoreOptions{})
+			restored <- err
+		}()
+		c.WaitFor("the leader to hold the restored state", func() bool { return leader.FSM().View().Epoch() > taken.Epoch })
+		time.Sleep(time.Minute) // much longer than a confirmation lasts
+
+		for _, n := range c.Followers() {
+			v, err := n.View(t.Context(), state.Local)
+			require.NoError(t, err)
+			assert.Equal(t, taken.Epoch, v.Epoch())
+		}
+		_, err := leader.View(t.Context(), state.Local)
+		assert.ErrorIs(t, err, command.ErrRestoring)
+
+		spared.Store("")
+		require.NoError(t, <-restored)
+		c.EqualChecksums()
+	})
+}
