@@ -288,11 +288,13 @@ func (r *restore) mergeCredentials() {
 				r.addCredential(running)
 			}
 		})
-		for _, part := range r.binParts {
-			if part.GetCredential() != nil {
-				r.addCredential(part.GetCredential())
+		r.addCredentialsIn(r.binParts)
+		eachChanged(r, func(tenant string, backup, running *state.User) {
+			if backup != nil && r.continues(tenant) && !isSameRecord(backup, running) {
+				_, parts := r.findInBinOf(r.running, tenant, backup)
+				r.addCredentialsIn(parts)
 			}
-		}
+		})
 	}
 
 	eachChanged(r, func(tenant string, backup, running *state.Credential) {
@@ -312,6 +314,14 @@ func (r *restore) mergeCredentials() {
 			r.addCredential(backup)
 		}
 	})
+}
+
+func (r *restore) addCredentialsIn(parts []*state.BinPart) {
+	for _, part := range parts {
+		if c := part.GetCredential(); c != nil {
+			r.addCredential(c)
+		}
+	}
 }
 
 // addCredential stores c, unless its user is gone or another has it.
@@ -435,6 +445,9 @@ func (r *restore) takeFromBin(tenant string, record proto.Message) proto.Message
 	e, parts := r.findInBinOf(r.running, tenant, record)
 	if e == nil || !r.continues(tenant) {
 		return r.decode(tableOf(record), nil)
+	}
+	if _, isUser := record.(*state.User); isUser { // there may be millions, so mergeCredentials reads those again
+		parts = slices.DeleteFunc(parts, func(p *state.BinPart) bool { return p.GetClient() == nil && p.GetSubscription() == nil })
 	}
 	r.binParts = append(r.binParts, parts...)
 	r.RemoveFromBin(e)
