@@ -92,6 +92,12 @@ func (l *logSizes) add(index uint64, bytes int) {
 	l.total += int64(bytes)
 }
 
+func (l *logSizes) bytesSoFar() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total
+}
+
 // indexBefore returns the last index that is known to be followed by at least that many bytes, or 0.
 func (l *logSizes) indexBefore(bytes int64) uint64 {
 	l.mu.Lock()

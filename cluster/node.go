@@ -20,7 +20,7 @@
 //   - The leader: leader, leadership, failover, transfer, regions and timekeeper.
 //   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
 //   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
-//   - Snapshots and backups: snapshot*, log_size, backup*, restore* and safety_backup.
+//   - Snapshots and backups: snapshot*, log_size, flush, backup*, restore* and safety_backup.
 //   - Damage: chain, digest, compare, scrub, rejoin, repair and rescue.
 //   - What operators and tests see: status, metrics, observe, log, trace and simulated.
 package cluster
@@ -327,7 +327,7 @@ func (n *Node) run() {
 		n.snapshotter.snapshotLoop, n.membership.announceLoop, n.gossiper.gossipLoop, n.gossiper.gossipKeyLoop,
 		n.removal.watchRemoved, n.certificates.renewLoop, n.timekeeper.clockLoop, n.integrity.compareLoop,
 		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer, n.last.saveLoop,
-		n.claims.claimLoop, n.backups.safetyLoop,
+		n.claims.claimLoop, n.folder.flushLoop, n.backups.safetyLoop,
 	} {
 		n.wg.Go(func() { loop(n.ctx) })
 	}

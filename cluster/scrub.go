@@ -115,7 +115,7 @@ func (sc *scrubber) scrubSnapshots(ctx context.Context) error {
 			if !slices.Contains(sc.folder.snapshots.Folders(), id) {
 				return nil // a newer one has replaced it
 			}
-			return sc.folder.snapshots.Verify(ctx, id, newPacer(ctx))
+			return sc.folder.snapshots.Scrub(ctx, id, sc.fsm.StoreDir(), newPacer(ctx))
 		})
 		if cause == nil {
 			continue

@@ -78,12 +78,12 @@ func (s *snapshotter) isNewestUnfit() bool {
 	if !copies {
 		s.reliantAt = time.Now()
 	}
-	if len(s.folder.snapshots.Folders()) == 0 || s.group.transport.HasSentSnapshot(0) { // a second one would only add to the space
+	if s.group.transport.HasSentSnapshot(0) { // a second one would only add to the space
 		return false
 	}
 
 	overlap := s.folder.snapshots.CompareWith(s.fsm.StoreDir())
-	if !overlap.IsCheckpoint || copies && overlap.Shared > 0 && (isSole || time.Since(s.reliantAt) > pairGrace) {
+	if s.folder.snapshots.IsNewestPortable() || copies && overlap.Shared > 0 && (isSole || time.Since(s.reliantAt) > pairGrace) {
 		return true
 	}
 	waste := overlap.Outdated
@@ -110,9 +110,9 @@ const (
 // prepareJoin spares a new member the replay of a long log, which takes several times as long as to install the state. Raft sends a
 // snapshot only once the log has lost its start.
 func (s *snapshotter) prepareJoin() {
-	bytes := s.folder.adapter.bytes.Load()
-	isLong := bytes >= s.cfg.SnapshotLog/joinLogDivisor && (s.group.raft.LastIndex() > s.cfg.TrailingLogs || len(s.folder.snapshots.Folders()) > 0)
-	if !isLong || s.needsPortableRows() && !s.isRewriteQuick() {
+	isLong := s.folder.adapter.bytes.Load() >= s.cfg.SnapshotLog/joinLogDivisor
+	losesStart := s.group.raft.LastIndex() > s.cfg.TrailingLogs || len(s.folder.snapshots.Folders()) > 0
+	if !isLong || !losesStart || s.needsPortableRows() && !s.isRewriteQuick() {
 		return
 	}
 

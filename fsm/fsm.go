@@ -143,6 +143,12 @@ func (f *FSM) Flush() error {
 	return f.db.Flush()
 }
 
+// StartFlush is Flush without the wait.
+func (f *FSM) StartFlush() error {
+	_, err := f.liveStore().AsyncFlush()
+	return err
+}
+
 // Close flushes and closes the store. Later disk reads return storage.ErrClosed, but the in-memory tables
 // stay readable.
 func (f *FSM) Close() error {

@@ -248,13 +248,12 @@ func (d *Draft) prepare(f *fsm.FSM) (err error) {
 
 // Overlap says how the tables of the newest snapshot relate to those of the state.
 type Overlap struct {
-	IsCheckpoint bool
-	Shared       int64 // bytes in files that the state uses too
-	Copied       int64 // bytes in copies of such files
-	Outdated     int64 // bytes in tables that the state has dropped
+	Shared   int64 // bytes in files that the state uses too
+	Copied   int64 // bytes in copies of such files
+	Outdated int64 // bytes in tables that the state has dropped
 }
 
-// CompareWith compares the newest snapshot with the store in dir. It reads no table.
+// CompareWith compares the newest snapshot with the store in dir, if it is a readable checkpoint. It reads no table.
 func (s *Store) CompareWith(dir string) (o Overlap) {
 	r, files := s.openNewest()
 	if r == nil {
@@ -262,7 +261,6 @@ func (s *Store) CompareWith(dir string) (o Overlap) {
 	}
 	defer func() { _ = r.Close() }() // never fails
 
-	o.IsCheckpoint = true
 	for _, f := range files {
 		live := filepath.Join(dir, f.Name)
 		if !storage.IsTable(f.Name) {

@@ -104,9 +104,7 @@ func (s *Store) Create(
 	m := raft.SnapshotMeta{Version: version, Index: index, Term: term, Configuration: members, ConfigurationIndex: membersIndex}
 	for at := time.Now().UnixMilli(); ; at++ {
 		m.ID = fmt.Sprintf("%d-%d-%d", term, index, at)
-		var isRetired bool
-		s.locked(func() { isRetired = s.retired[m.ID] })
-		if _, err := s.fs.Stat(s.path(m.ID)); err != nil && !isRetired {
+		if _, err := s.fs.Stat(s.path(m.ID)); err != nil && !s.isRetired(m.ID) {
 			return &sink{store: s, meta: m}, s.cfg.Storage.Latch.Err()
 		}
 	}

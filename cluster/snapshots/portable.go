@@ -58,3 +58,13 @@ func (s *Store) spareOf(older []*raft.SnapshotMeta, m *meta) []*raft.SnapshotMet
 	}
 	return nil
 }
+
+// IsNewestPortable reports whether the newest snapshot holds portable rows.
+func (s *Store) IsNewestPortable() bool {
+	all, err := s.Usable()
+	if err != nil || len(all) == 0 {
+		return false
+	}
+	m, err := s.readMeta(all[0].ID)
+	return err == nil && !m.Checkpoint
+}

@@ -265,6 +265,11 @@ func (r *Reader) Close() error {
 // Retire takes a snapshot out of use. Tidy deletes it.
 func (s *Store) Retire(id string) { s.locked(func() { s.retired[id] = true }) }
 
+func (s *Store) isRetired(id string) (is bool) {
+	s.locked(func() { is = s.retired[id] })
+	return is
+}
+
 // Tidy deletes the retired snapshots that nobody reads, and the files that a leader has sent in vain. That can take long, so raft's own
 // goroutines do not call it.
 func (s *Store) Tidy() error {

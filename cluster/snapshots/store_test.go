@@ -302,3 +302,40 @@ func TestABadTransferChangesNothing(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []string{state}, stores)
 }
+
+func TestTheScrubGoesOnInTheNextCheckpoint(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, Config{})
+	scratch := filepath.Join(t.TempDir(), "scratch")
+	addTable(t, scratch, "ann")
+	addTable(t, scratch, "bob")
+	take := func(index uint64) string {
+		d, err := n.Link(func(dir string) (fsm.Header, error) {
+			return fsm.Header{}, storage.LinkStore(storage.Options{}, scratch, dir)
+		})
+		require.NoError(t, err)
+		defer d.Discard()
+		require.NoError(t, d.Finish(t.Context(), true))
+		id, err := n.commit(d, index)
+		require.NoError(t, err)
+		return id
+	}
+	first := take(10)
+	copies, err := filepath.Glob(n.path(first, storeDir, "*.sst"))
+	require.NoError(t, err)
+	require.Len(t, copies, 2)
+	raw, err := os.ReadFile(copies[1])
+	require.NoError(t, err)
+	raw[10] ^= 1
+	require.NoError(t, os.WriteFile(copies[1], raw, 0o600))
+
+	var second string
+	err = n.Scrub(t.Context(), first, scratch, func(int) {
+		if second == "" {
+			second = take(11) // it takes over the damaged copy
+		}
+	})
+	require.ErrorIs(t, err, storage.ErrDamaged)
+	require.Error(t, n.Damage(second))
+	assert.NoError(t, n.Verify(t.Context(), take(12), nil), "the next snapshot has a new copy")
+}

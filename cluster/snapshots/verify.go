@@ -113,6 +113,46 @@ func (s *Store) Verify(ctx context.Context, id string, pace func(bytes int)) err
 	})
 }
 
+// Scrub is Verify for the background, where it can take hours. It leaves out the tables that a checkpoint shares with the store in
+// stateDir, which has a scrub of its own. It keeps no checkpoint from being deleted, but goes on with the same files in the next one.
+func (s *Store) Scrub(ctx context.Context, id, stateDir string, pace func(bytes int)) error {
+	if m, err := s.readMeta(id); err != nil || !m.Checkpoint {
+		return s.Verify(ctx, id, pace)
+	}
+
+	var pending map[file]bool
+	for {
+		var isReplaced bool
+		err := s.use(id, func(r *Reader) error {
+			defer func() { isReplaced = s.isRetired(id) }()
+			l, err := r.readList()
+			if err != nil {
+				return err
+			}
+			if pending == nil {
+				pending = setOf(l.Files)
+			}
+			return r.checkFiles(l.Files, func(dir string, f file) error {
+				if !pending[f] || s.isRetired(id) || isSameFile(filepath.Join(dir, f.Name), filepath.Join(stateDir, f.Name)) {
+					return nil
+				}
+				delete(pending, f)
+				return s.verifyFile(ctx, dir, f, pace)
+			})
+		})
+		if err != nil || !isReplaced {
+			return err
+		}
+
+		next, _ := s.openNewest()
+		if next == nil {
+			return nil
+		}
+		id = next.id
+		_ = next.Close() // never fails
+	}
+}
+
 type pacedReader struct {
 	io.Reader
 	stopped func() error

@@ -148,7 +148,9 @@ func (r receivedRows) hangUp() {
 }
 
 // installReceived calls receive unless this node has no use for the snapshot, passes the result to raft, and calls respond.
-func (t *RaftTransport) installReceived(req *raft.InstallSnapshotRequest, receive func() (Received, error), respond func(raft.RPCResponse)) {
+func (t *RaftTransport) installReceived(
+	req *raft.InstallSnapshotRequest, receive func() (Received, error), respond func(raft.RPCResponse),
+) {
 	if err := t.awaitRaft(); err != nil {
 		respond(raft.RPCResponse{Error: err})
 		return

@@ -299,3 +299,19 @@ func TestTheLogHasAFixedSize(t *testing.T) {
 		assert.LessOrEqual(t, readMetric(t, n, "keyraft_log_file_bytes"), float64(1<<20))
 	})
 }
+
+func TestACrashAfterACalmLeavesLittleToApplyAgain(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1})
+		leader, n := c.Nodes()[0], c.Nodes()[1]
+		writeNoise(t, leader, 6)
+		last := mustRevoke(t, n, "last")
+		time.Sleep(2 * time.Second)
+
+		leader.Kill()
+		n.Kill()
+		n.Restart()
+		assert.GreaterOrEqual(t, n.LocalView().Index(), last.Index) // alone, the node cannot replay its log
+	})
+}

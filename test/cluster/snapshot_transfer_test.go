@@ -103,9 +103,8 @@ func TestAFollowerVotesWhileItsLeaderHangsInASnapshot(t *testing.T) {
 		c.WaitFor("the transfer", func() bool { return reads.Load() > 2 && len(statFiles(absent, "snapshots/*.tmp")) > 0 })
 		c.Net.FreezeNode(leader.Name)
 
-		frozen := time.Now()
-		c.WaitFor("a new leader", func() bool { return other.Status().State == "leader" })
-		assert.Less(t, time.Since(frozen), 10*time.Second, "the vote has waited for the transfer's deadline")
+		time.Sleep(8 * time.Second) // less than the deadline of the transfer
+		assert.Equal(t, "leader", other.Status().State)
 		mustRevoke(t, other, "meanwhile")
 		assertRevokedAt(t, absent, "meanwhile")
 

@@ -15,6 +15,7 @@ import (
 // trap is a fault that waits for a disk operation.
 type trap struct {
 	prefix string // of the operations that count: "log", "store", or "" for both
+	start  string // if set, no operation counts before this one
 	after  int    // operations that still pass
 	crash  bool   // the machine loses power; otherwise the operation fails with EIO
 }
@@ -99,7 +100,10 @@ func (d *disk) beforeWrite(op string, synced bool) error {
 // springTrap returns the trap if op is the operation that the trap waits for. The caller must hold d.mu.
 func (d *disk) springTrap(op string) *trap {
 	t := d.trap
-	if t == nil || !strings.HasPrefix(op, t.prefix) {
+	if t != nil && t.start == op {
+		t.start = ""
+	}
+	if t == nil || t.start != "" || !strings.HasPrefix(op, t.prefix) {
 		return nil
 	}
 	t.after--

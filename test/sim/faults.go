@@ -291,6 +291,7 @@ func (h *history) setTrap(crash bool) {
 const (
 	checkpointSteps = 40
 	installSteps    = 130
+	switchSteps     = 4 // those of installSteps that matter most: from the snapshot's name to the end of the old log
 )
 
 // installSnapshot lets a follower fall so far behind that it needs a snapshot. The follower may lose power
@@ -315,8 +316,11 @@ func (h *history) installSnapshot() {
 	after := h.dice.below(installSteps)
 	p.disk.change(func() {
 		p.disk.keepsFolders = roll == 0
-		if roll >= 2 {
+		switch roll {
+		case 2:
 			p.disk.trap = &trap{after: after, crash: true}
+		case 3:
+			p.disk.trap = &trap{start: renameFolder, after: after % switchSteps, crash: true}
 		}
 	})
 

@@ -41,12 +41,19 @@ func (d *disk) Link(from, to string) error {
 	return d.FS.Link(from, to)
 }
 
+// renameFolder is the operation that gives a snapshot its name.
+const renameFolder = "store rename folder"
+
 func (d *disk) Rename(from, to string) error {
-	if err := d.beforeWrite("store rename", false); err != nil {
-		return err
-	}
 	info, err := os.Stat(from)
 	if err != nil {
+		return err
+	}
+	op := "store rename"
+	if info.IsDir() {
+		op = renameFolder
+	}
+	if err := d.beforeWrite(op, false); err != nil {
 		return err
 	}
 

@@ -100,6 +100,7 @@ func listMutants() []mutant {
 // injects nothing else, and changes the seed often, because the shape of the cluster matters too.
 var rareFaults = map[string]string{
 	"K1": "late-heartbeat", "K2": "deposed-leader", "no-quorum": "deposed-leader",
+	"K7": "install-snapshot", "K9": "install-snapshot", "S11": "install-snapshot",
 	"unsynced-file": "install-snapshot", "unsynced-name": "install-snapshot", "unflushed-checkpoint": "install-snapshot",
 	"lone-witness": "refuse-minority", "deaf-witness": "close-port",
 	"restore-spares": "restore", "restore-replay": "restore", "restore-enables": "restore",
