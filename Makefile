@@ -45,6 +45,12 @@ SOAK ?=
 soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot its memory in build/soak.svg (Linux)
 	$(GO) run ./test/soak -plot build/soak.svg $(SOAK)
 
+# Extra flags, such as SCALE="-users 200000"; SCALE=-help lists them.
+SCALE ?=
+.PHONY: scale
+scale: build ## take a cluster with two million users through a join, crashes, a sweep and a restore, and print what each costs (Linux)
+	$(GO) run ./test/scale $(SCALE)
+
 .PHONY: golden
 golden: ## add the golden files, the lines of the schema and the public names that are new; it changes none that exists
 	$(GO) test -vet=off -count=1 ./fsm -run '^TestGolden$$' -write-golden
@@ -75,7 +81,7 @@ CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/format0 ./test/e2e/upgra
 SERVER_PACKAGES = ./test/api ./test/interop ./test/logins ./test/model
 # The tests of these packages check our tools for testing and measuring, and not Keyraft.
 TOOL_PACKAGES = ./loadtest/... ./tools/... ./test/chaos ./test/conformance ./test/integrations ./test/interop/followers \
-	./test/interop/verifiers ./test/sim/simulate ./test/soak ./test/testutil/...
+	./test/interop/verifiers ./test/scale ./test/sim/simulate ./test/soak ./test/testutil/...
 # Tests spend much of their time waiting, so more of them run at once than a small machine has cores.
 PARALLEL ?= 8
 

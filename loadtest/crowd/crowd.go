@@ -48,6 +48,7 @@ type Crowd struct {
 	size    Size
 	login   loadgen.Login
 	refresh []string // the current token of each user
+	hasCome []bool   // see TakeVisitors
 
 	// A cookie is made when it is needed, from the real one.
 	view       *state.View
@@ -60,7 +61,7 @@ type Crowd struct {
 // Start creates a cluster on the first node of c, and fills it. Real logins would take hours, so one user signs in, and her rows are
 // copied under new IDs while the node is stopped. The other nodes of c are not started.
 func Start(ctx context.Context, c *proc.Cluster, size Size) (*Crowd, error) {
-	crowd, first := &Crowd{Cluster: c, size: size}, c.Nodes[0]
+	crowd, first := &Crowd{Cluster: c, size: size, hasCome: make([]bool, size.Users)}, c.Nodes[0]
 	if err := c.LaunchNode(first, "--bootstrap"); err != nil {
 		return nil, err
 	}

@@ -39,11 +39,16 @@ type Load struct {
 	Count int64
 	// Rate limits the logins and refreshes a second. If it is 0, each connection sends as fast as it can.
 	Rate float64
+	// Users, if set, each come once, instead of random ones.
+	Users []int
 }
 
 // Run sends the load, and returns how many logins and refreshes have succeeded. As an application would, it repeats a request
 // at the next node if the answer is lost or asks for that. Any other refusal ends the load with an error.
 func (c *Crowd) Run(ctx context.Context, l Load) (int64, error) {
+	if l.Users != nil {
+		l.Count = int64(len(l.Users))
+	}
 	var urls []string
 	for _, n := range l.Nodes {
 		urls = append(urls, n.Base)
@@ -70,6 +75,9 @@ func (c *Crowd) Run(ctx context.Context, l Load) (int64, error) {
 				}
 				// No two connections share a user, since each refresh replaces her token.
 				user := i + l.Connections*rand.IntN(c.size.Users/l.Connections)
+				if l.Users != nil {
+					user = l.Users[n-1]
+				}
 				if errs[i] = v.visit(ctx, user, rand.Float64() < l.Logins); errs[i] != nil {
 					stop()
 					return
@@ -80,6 +88,17 @@ func (c *Crowd) Run(ctx context.Context, l Load) (int64, error) {
 	}
 	workers.Wait()
 	return done.Load(), errors.Join(errs...)
+}
+
+// TakeVisitors returns the users who have got a refresh token since the last call, or nil.
+func (c *Crowd) TakeVisitors() (users []int) {
+	for user, hasCome := range c.hasCome {
+		if hasCome {
+			users = append(users, user)
+		}
+	}
+	clear(c.hasCome)
+	return users
 }
 
 func sleep(ctx context.Context, d time.Duration) {
@@ -149,7 +168,7 @@ func (v *visitor) requestTokens(user int, form url.Values) error {
 		if json.Unmarshal(resp.Body(), &got) != nil || got.Refresh == "" {
 			return fmt.Errorf("user %d is %w: %s got status %d: %s", user, ErrSignedOut, form.Get("grant_type"), resp.StatusCode(), resp.Body())
 		}
-		v.refresh[user] = got.Refresh
+		v.refresh[user], v.hasCome[user] = got.Refresh, true
 		return nil
 	})
 }
