@@ -285,7 +285,9 @@ groups:
 
       - alert: KeyraftSnapshotsFail
         # A snapshot is due at raft.snapshot_log (16 MiB), and below feature level 3 at half the state size if that is more.
-        expr: keyraft_log_since_snapshot_bytes > 268435456 and keyraft_log_since_snapshot_bytes > 2 * keyraft_store_disk_bytes
+        expr: |
+          keyraft_log_since_snapshot_bytes > 268435456
+            and (keyraft_log_since_snapshot_bytes > 2 * keyraft_store_disk_bytes or keyraft_feature_level >= 3)
         for: 30m
         labels: {severity: warning}
         annotations:

@@ -134,37 +134,47 @@ func (s *testbed) measureVisits(ctx context.Context, c *crowd.Crowd, logins floa
 	}, errors.Join(errBefore, err, errAfter)
 }
 
-// measureLife takes a new cluster through what copies its state. Two nodes serve as many logins and refreshes as there are
-// users. Then a third one joins, the second crashes, and a backup is restored.
+// measureLife takes a new cluster through what copies its state. Three nodes serve as many logins and refreshes as there are users.
+// Then one crashes, a fourth joins and leaves, and a backup is restored.
 func (s *testbed) measureLife(ctx context.Context) (loadgen.Metrics, error) {
-	c, end, err := s.startCrowd(ctx, 3, crowd.Size{Users: s.o.userCount()})
+	c, end, err := s.startCrowd(ctx, 4, crowd.Size{Users: s.o.userCount()})
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	first, second, third := c.Cluster.Nodes[0], c.Cluster.Nodes[1], c.Cluster.Nodes[2]
-	if err := errors.Join(s.pinProcess(first.Proc.PID()), c.Join(ctx, second)); err != nil {
+	first, second, fourth := c.Cluster.Nodes[0], c.Cluster.Nodes[1], c.Cluster.Nodes[3]
+	if err := errors.Join(s.pinProcess(first.Proc.PID()), c.Join(ctx, second), c.Join(ctx, c.Cluster.Nodes[2])); err != nil {
 		return nil, err
 	}
 
+	// The first tenth lets the nodes give up what they have kept while they were fewer.
+	use := crowd.Load{Nodes: []*proc.Node{first}, Connections: 4 * s.o.connections, Logins: 0.2, Count: int64(s.o.userCount() / 10)}
+	if _, err := c.Run(ctx, use); err != nil {
+		return nil, err
+	}
+	use.Count *= 9
 	folders := c.WatchFolders(ctx)
-	_, err = c.Run(ctx, crowd.Load{Nodes: []*proc.Node{first}, Connections: s.o.connections, Logins: 0.2, Count: int64(s.o.userCount())})
+	_, err = c.Run(ctx, use)
 	err = errors.Join(err, awaitCrowd(ctx, c))
 	inUse := folders()
 	if err != nil {
 		return nil, err
 	}
 
-	joined, err := c.Measure(func() error { return errors.Join(c.Join(ctx, third), awaitCrowd(ctx, c)) })
-	if err != nil {
-		return nil, err
-	}
 	c.Kill(second)
 	if err := errors.Join(c.Restart(ctx, second), awaitCrowd(ctx, c)); err != nil {
 		return nil, err
 	}
 	restarted, err := (&loadgen.Process{PID: second.Proc.PID()}).CPUTime()
 	if err != nil {
+		return nil, err
+	}
+
+	joined, err := c.Measure(func() error { return errors.Join(c.Join(ctx, fourth), awaitCrowd(ctx, c)) })
+	if err != nil {
+		return nil, err
+	}
+	if err := c.Remove(ctx, fourth); err != nil {
 		return nil, err
 	}
 
@@ -186,9 +196,9 @@ func (s *testbed) measureLife(ctx context.Context) (loadgen.Metrics, error) {
 	}, err
 }
 
-// measureSweep starts a node at which a second session and refresh token of each user have expired, and writes beside its sweep.
+// measureSweep writes at a node while it deletes a second session and refresh token of every other user.
 func (s *testbed) measureSweep(ctx context.Context) (loadgen.Metrics, error) {
-	c, end, err := s.startCrowd(ctx, 1, crowd.Size{Users: s.o.userCount(), Expiring: s.o.userCount(), ExpireIn: -5 * time.Minute})
+	c, end, err := s.startCrowd(ctx, 1, crowd.Size{Users: s.o.userCount(), Expiring: s.o.userCount() / 2})
 	if err != nil {
 		return nil, err
 	}
@@ -198,6 +208,9 @@ func (s *testbed) measureSweep(ctx context.Context) (loadgen.Metrics, error) {
 		return nil, err
 	}
 
+	if err := errors.Join(awaitCrowd(ctx, c), sleepContext(ctx, time.Until(c.ExpireAt)-time.Second)); err != nil {
+		return nil, err
+	}
 	writes := crowd.WatchWrites(ctx, node.API)
 	took, err := c.AwaitSweep(ctx, node)
 	_, wait := writes()

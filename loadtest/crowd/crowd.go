@@ -32,9 +32,8 @@ const (
 type Size struct {
 	// Users each have a session, a refresh token and an audit row.
 	Users int
-	// Expiring of them have a second session and refresh token, which end ExpireIn after they were written.
+	// Expiring of them have a second session and refresh token, which end at a full minute soon after the cluster has settled.
 	Expiring int
-	ExpireIn time.Duration
 }
 
 // Crowd holds what the browsers and applications of its users know.

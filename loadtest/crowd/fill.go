@@ -63,7 +63,7 @@ func (c *Crowd) fill(ctx context.Context, n *proc.Node, cookie string) error {
 
 // copyModel writes the rows of all users, and leaves the state at the index at which it was.
 func (c *Crowd) copyModel(ctx context.Context, f *fsm.FSM, keys *tokens.ClusterKeys, cookie string) error {
-	at := f.View().Applied()
+	begun, at := time.Now(), f.View().Applied()
 	m, err := readModel(f.View())
 	if err != nil {
 		return err
@@ -105,7 +105,8 @@ func (c *Crowd) copyModel(ctx context.Context, f *fsm.FSM, keys *tokens.ClusterK
 		return err
 	}
 
-	c.ExpireAt = time.Now().Add(c.size.ExpireIn).Truncate(time.Minute).Add(time.Minute)
+	// The rest of the start, the first join and the index of the audit log take about as long as the users have.
+	c.ExpireAt = time.Now().Add(5*time.Second + time.Since(begun)).Truncate(time.Minute).Add(time.Minute)
 	m.session.ExpiresAt = c.ExpireAt.Unix()
 	m.family.ExpiresAt = c.ExpireAt.Unix()
 	return write(c.size.Expiring, func(b *state.Batch, i int) error {

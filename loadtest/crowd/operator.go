@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"slices"
@@ -89,6 +90,16 @@ func (c *Crowd) Join(ctx context.Context, n *proc.Node) error {
 		return err
 	}
 	return c.awaitVoter(ctx, n)
+}
+
+// Remove takes a node out of the cluster, and deletes its data.
+func (c *Crowd) Remove(ctx context.Context, n *proc.Node) error {
+	c.Kill(n)
+	leader, err := c.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	return errors.Join(leader.Write(ctx, http.MethodDelete, "/admin/v1/cluster/members/"+n.Name, nil, nil), os.RemoveAll(c.Folder(n)))
 }
 
 // Kill ends a node as a crash does.

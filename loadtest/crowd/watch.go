@@ -67,30 +67,35 @@ func WatchWrites(ctx context.Context, at proc.API) (stop func() (writes uint64, 
 	}
 }
 
-// AwaitSweep waits until the leader has found nothing more to delete after ExpireAt. It returns how long it has waited since then.
+// AwaitSweep waits until the leader has deleted what ends at ExpireAt, and returns for how long it has worked on that. All other load
+// must go to the leader.
 func (c *Crowd) AwaitSweep(ctx context.Context, leader *proc.Node) (time.Duration, error) {
-	sleep(ctx, time.Until(c.ExpireAt))
-
-	// Programs of all formats tell the commands of the log and those of requests apart, so the difference is the leader's own.
-	const quiet, few = 2 * time.Second, 5
-	var own float64
-	begun, last := time.Now(), time.Time{}
-	for ; last.IsZero() || time.Since(last) < quiet; sleep(ctx, 250*time.Millisecond) {
-		series, err := leader.ReadMetrics(ctx)
-		if err != nil {
-			return 0, err
-		}
-		now := series["keyraft_raft_entry_commands_sum"]
-		for name, value := range series {
-			if strings.HasPrefix(name, "keyraft_writes_total{") {
-				now -= value
+	const latestStart, quiet = 12 * time.Second, 3 * time.Second
+	var first, last time.Time
+	own, err := countOwnCommands(ctx, leader)
+	for err == nil && (time.Since(c.ExpireAt) < latestStart || time.Since(last) < quiet) {
+		sleep(ctx, 250*time.Millisecond)
+		var now float64
+		if now, err = countOwnCommands(ctx, leader); now > own {
+			own, last = now, time.Now()
+			if first.Before(c.ExpireAt) {
+				first = last
 			}
 		}
-		if now > own+few {
-			own, last = now, time.Now()
+	}
+	return last.Sub(first), err
+}
+
+// countOwnCommands returns how many commands of the log the leader has proposed for no request.
+func countOwnCommands(ctx context.Context, leader *proc.Node) (float64, error) {
+	series, err := leader.ReadMetrics(ctx)
+	own := series["keyraft_raft_entry_commands_sum"]
+	for name, value := range series {
+		if strings.HasPrefix(name, "keyraft_writes_total{") {
+			own -= value
 		}
 	}
-	return last.Sub(begun), nil
+	return own, err
 }
 
 // repeat calls step with pauses, until ctx ends or stop is called. stop waits for the last step.

@@ -43,6 +43,7 @@ func checkHistory(ops []operation, failOpen bool) (v verdict) {
 		switch own := byKey[key]; own[0].action {
 		case opWrite, opRead:
 			v.checkRegister(own, restores)
+		case opGrant:
 		case opPresent:
 			v.checkOneTimeValue(own)
 		default:

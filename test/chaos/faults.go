@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -15,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -53,18 +51,6 @@ func (r *round) kill(ctx context.Context, f fault) bool {
 	return r.onProcesses(ctx, f, func(m *member, _ *proc.Process) bool {
 		defer sleep(ctx, f.duration())
 		return r.endProcess(m)
-	})
-}
-
-// pause sends SIGSTOP, and later SIGCONT.
-func (r *round) pause(ctx context.Context, f fault) bool {
-	return r.onProcesses(ctx, f, func(_ *member, p *proc.Process) bool {
-		_ = p.Signal(syscall.SIGSTOP) // fails only if the process has ended
-		defer func() { _ = p.Signal(syscall.SIGCONT) }()
-		return observe(ctx, f.duration(), func(context.Context) bool {
-			stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
-			return err == nil && strings.Contains(string(stat), ") T ")
-		})
 	})
 }
 

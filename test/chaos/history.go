@@ -23,6 +23,7 @@ const (
 	opIntrospect action = "introspect"
 	opValidate   action = "validate" // at the gateway
 	opPresent    action = "present"  // a one-time value
+	opGrant      action = "grant"    // a phone's code or refresh token; each phone checks its own
 	opBackup     action = "backup"
 	opRestore    action = "restore"
 )

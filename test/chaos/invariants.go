@@ -207,6 +207,10 @@ func (r *round) checkRemains() error {
 	r.result.operations = len(ops)
 	r.result.unknown = len(filter(ops, func(op operation) bool { return op.outcome == gotUnknown }))
 
+	if _, found := find(ops, opGrant, gotAccepted); !found {
+		r.violate(invariantRecovery, "no phone has ever got a token")
+	}
+
 	got := checkHistory(ops, r.schedule.FailOpen)
 	r.result.receipts = got.receipts
 	for _, v := range got.violations {

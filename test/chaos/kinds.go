@@ -43,6 +43,8 @@ func allKinds() []kind {
 		{name: "kill", group: "process", weight: 5, longest: 4 * s, vary: varyProcess, inject: (*round).kill},
 		{name: "restart", group: "process", weight: 2, longest: s, vary: varyRestart, inject: (*round).kill},
 		{name: "stop", group: "process", weight: 4, longest: 6 * s, vary: varyProcess, inject: (*round).pause},
+		{name: "stall", group: "process", weight: 3, longest: 6 * s, vary: varyStall, inject: (*round).stall},
+		{name: "hang-in-snapshot", group: "process", longest: 60 * s, inject: (*round).hangInSnapshot},
 		{name: "terminate", group: "process", weight: 2, longest: 2 * s, vary: varyProcess, inject: (*round).terminate},
 		{name: "partition", group: "network", weight: 5, longest: 8 * s, vary: varyPartition, inject: (*round).partition},
 		{name: "split", group: "network", weight: 2, longest: 8 * s, vary: varyPeer, inject: (*round).split},
@@ -103,6 +105,8 @@ func varyRestart(f *fault, _ *rand.Rand, _ string) {
 	f.Node = targetLeader
 	f.For = 0
 }
+
+func varyStall(f *fault, random *rand.Rand, _ string) { f.Amount = pick[int64](random, 300, 700, 2000) }
 
 func varyRefusal(f *fault, _ *rand.Rand, other string) {
 	f.Node = targetLeader

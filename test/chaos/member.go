@@ -33,6 +33,7 @@ type member struct {
 	process    atomic.Pointer[proc.Process]
 	damaged    atomic.Bool  // a fault has damaged a file
 	clockSteps atomic.Int64 // odd while the clock is being set
+	stalls     atomic.Int64 // odd while the process stands still
 	requests   atomic.Int64 // of the workload, in flight
 
 	diskBusy sync.Mutex // held by the fault that works on the disk
@@ -97,6 +98,9 @@ func (r *round) addNode(slot int) (string, error) {
 		"--cluster-addr", listenAddr(slot, 1), "--cluster-advertise-addr", clusterProxy,
 		"--gossip-addr", listenAddr(slot, 2), "--ops-addr", listenAddr(slot, 3),
 		"--staleness-bound", nodeStaleness.String(), "--raft-trailing-logs", strconv.Itoa(r.schedule.TrailingLogs),
+	}
+	if r.schedule.OpenLevel {
+		m.args = append(m.args, "--open-feature-level")
 	}
 	if r.schedule.Seed%2 == 0 { // the node then takes snapshots and cuts its log more often
 		m.args = append(m.args, "--raft-snapshot-log", "1MiB")

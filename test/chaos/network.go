@@ -33,6 +33,7 @@ type rule struct {
 	reset bool          // close and refuse the connections that are opened along the links
 	delay time.Duration // of each piece of data
 	hits  atomic.Int64  // how often the rule had an effect
+	bytes atomic.Int64  // that it has delayed or held back
 	ended chan struct{}
 }
 
@@ -92,6 +93,7 @@ func (k *network) pump(ctx context.Context, to, from net.Conn, along link) {
 		size, readErr := from.Read(buffer)
 		for _, r := range k.rulesOf(along) {
 			r.hits.Add(1)
+			r.bytes.Add(int64(size))
 			var delayed <-chan time.Time
 			if r.delay > 0 {
 				delayed = time.After(r.delay)

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -38,6 +39,7 @@ const (
 type workload struct {
 	*round
 	jwt, opaque, asserter, flooder proc.Client
+	login                          loadgen.Login
 	serial                         atomic.Int64
 
 	poolMu     sync.Mutex
@@ -75,7 +77,9 @@ func newWorkload(ctx context.Context, r *round) (*workload, error) {
 	for i := range registers {
 		create(registerID(i), "client_name", initialValue)
 	}
-	return w, failed
+	var err error
+	w.login, err = prepareLogins(ctx, r)
+	return w, errors.Join(failed, err)
 }
 
 // run starts actions at a fixed rate until stop is closed, and then waits for them. The rate does not depend
@@ -86,6 +90,10 @@ func (w *workload) run(ctx context.Context, stop <-chan struct{}) {
 	defer ticker.Stop()
 	var actions sync.WaitGroup
 	defer actions.Wait()
+	for i := range uint64(phones) {
+		p := &phone{workload: w, random: rand.New(rand.NewPCG(w.schedule.Seed, 2+i)), stop: stop}
+		actions.Go(func() { p.run(ctx) })
+	}
 	for {
 		select {
 		case <-stop:

@@ -25,7 +25,7 @@ const (
 )
 
 // diskRule returns the size of the data folder that docs/operate/size.md asks for.
-func diskRule(state float64) float64 { return 3*state + 1<<30 }
+func (r *run) diskRule() float64 { return 2.5*r.state + r.backup + 1<<30 }
 
 // run is the life of one cluster.
 type run struct {
@@ -33,7 +33,8 @@ type run struct {
 	users   int
 	ledger  ledger
 	figures []figure
-	state   float64 // the largest that was seen, in bytes
+
+	state, backup float64 // bytes
 }
 
 // runAt returns the figures of a run with so many users, as far as it has come. It keeps the folder of a run that fails.
@@ -63,8 +64,7 @@ func runAt(ctx context.Context, o options, users int) (_ []figure, err error) {
 	r := &run{users: users}
 	r.tell("filling")
 	// A quarter of the users have a second session and refresh token, so at two million users a million of these expire.
-	size := crowd.Size{Users: users, Expiring: users / 4, ExpireIn: 10*time.Second + time.Duration(users)*40*time.Microsecond}
-	if r.Crowd, err = crowd.Start(ctx, c, size); err != nil {
+	if r.Crowd, err = crowd.Start(ctx, c, crowd.Size{Users: users, Expiring: users / 4}); err != nil {
 		return nil, err
 	}
 	if err := r.Join(ctx, c.Nodes[1]); err != nil {
@@ -111,8 +111,8 @@ func (r *run) live(ctx context.Context) error {
 			return err
 		}
 		r.note("largest data folder "+phase.name, "MB", folder/megabyte)
-		if folder > diskRule(r.state) {
-			return fmt.Errorf("a data folder has had %.0f bytes %s, but the manual asks for only %.0f", folder, phase.name, diskRule(r.state))
+		if folder > r.diskRule() {
+			return fmt.Errorf("a data folder has had %.0f bytes %s, but the manual asks for only %.0f", folder, phase.name, r.diskRule())
 		}
 	}
 
@@ -152,7 +152,8 @@ func (r *run) compareNodes(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// beside runs a job under the steady load at these nodes, and notes its time. Then each user who has come must be able to refresh.
+// beside runs a job under the steady load at these nodes, and notes its time if it has a name. Then each user who has come
+// must be able to refresh.
 func (r *run) beside(ctx context.Context, name string, nodes []*proc.Node, job func() error) error {
 	r.TakeVisitors()
 	loading, stop := context.WithCancel(ctx)
@@ -167,13 +168,15 @@ func (r *run) beside(ctx context.Context, name string, nodes []*proc.Node, job f
 	cost, err := r.Measure(job)
 	stop()
 	if err := errors.Join(err, <-ended); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return err
 	}
-	r.note(name, "s", cost.Elapsed.Seconds())
+	if name != "" {
+		r.note(name, "s", cost.Elapsed.Seconds())
+	}
 
 	visitors := r.TakeVisitors()
 	if visitors == nil {
-		return fmt.Errorf("%s: nobody was served", name)
+		return errors.New("nobody was served meanwhile")
 	}
 	_, err = r.Run(ctx, crowd.Load{Nodes: r.Running(), Connections: connections, Users: visitors})
 	return err

@@ -19,11 +19,13 @@ func (r *run) sweep(ctx context.Context) error {
 	time.Sleep(time.Until(r.ExpireAt) - time.Second)
 
 	writes := crowd.WatchWrites(ctx, leader.API)
-	err = r.beside(ctx, "sweep of half as many records", []*proc.Node{leader}, func() error {
-		_, err := r.AwaitSweep(ctx, leader)
+	var took time.Duration
+	err = r.beside(ctx, "", []*proc.Node{leader}, func() (err error) {
+		took, err = r.AwaitSweep(ctx, leader)
 		return err
 	})
 	_, wait := writes()
+	r.note("sweep of half as many records as users", "s", took.Seconds())
 	r.note("longest wait of a write meanwhile", "ms", wait.Seconds()*1000)
 	return err
 }
@@ -130,7 +132,8 @@ func (r *run) backUp(ctx context.Context) error {
 	}
 	file, err := os.Stat(r.backupFile())
 	if err == nil {
-		r.note("size of the backup", "MB", float64(file.Size())/megabyte)
+		r.backup = float64(file.Size())
+		r.note("size of the backup", "MB", r.backup/megabyte)
 	}
 	return err
 }
