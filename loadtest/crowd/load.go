@@ -2,26 +2,21 @@ package crowd
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-const (
-	requestTimeout = 10 * time.Second
-	retryPause     = 20 * time.Millisecond
-)
+const retryPause = 20 * time.Millisecond
 
 // ErrSignedOut means that a node has refused a user's session or refresh token.
 var ErrSignedOut = errors.New("signed out")
@@ -53,7 +48,8 @@ func (c *Crowd) Run(ctx context.Context, l Load) (int64, error) {
 	for _, n := range l.Nodes {
 		urls = append(urls, n.Base)
 	}
-	client := &fasthttp.Client{MaxConnsPerHost: l.Connections, MaxIdemponentCallAttempts: 1}
+	client := proc.NewHTTP()
+	client.Transport.(*http.Transport).MaxIdleConnsPerHost = l.Connections
 	defer client.CloseIdleConnections()
 
 	var begun, done atomic.Int64
@@ -111,20 +107,21 @@ func sleep(ctx context.Context, d time.Duration) {
 // visitor sends the requests of one connection.
 type visitor struct {
 	*Crowd
-	client *fasthttp.Client
+	client *http.Client
 	urls   []string
 	at     int
 }
 
 // visit logs a user in or refreshes her token, and tries again until a node has decided. If ctx ends first, she keeps her old token.
 func (v *visitor) visit(ctx context.Context, user int, isLogin bool) error {
+	lasting := context.WithoutCancel(ctx) // an answer that nobody reads would cost her the token
 	for ctx.Err() == nil {
 		form, err := refreshForm(v.refresh[user]), error(nil)
 		if isLogin {
-			form, err = v.authorize(user)
+			form, err = v.authorize(lasting, user)
 		}
 		if err == nil {
-			err = v.requestTokens(user, form)
+			err = v.requestTokens(lasting, user, form)
 		}
 		if !errors.Is(err, errUnavailable) {
 			return err
@@ -136,52 +133,43 @@ func (v *visitor) visit(ctx context.Context, user int, isLogin bool) error {
 }
 
 // authorize asks for a code with the user's session, and returns the token request that redeems it.
-func (v *visitor) authorize(user int) (form url.Values, err error) {
+func (v *visitor) authorize(ctx context.Context, user int) (url.Values, error) {
 	cookie, err := v.cookieOf(user)
 	if err != nil {
 		return nil, err
 	}
-	prepare := func(req *fasthttp.Request) { req.Header.Set("Cookie", cookie) }
-	err = v.send(v.login.AuthorizeTarget(), prepare, func(resp *fasthttp.Response) error {
-		query, isBack := strings.CutPrefix(string(resp.Header.Peek("Location")), redirectURI+"?")
-		if strings.Contains(query, "temporarily_unavailable") {
-			return errUnavailable
-		}
-		if form = v.login.CodeForm(query); !isBack || form.Get("code") == "" {
-			return fmt.Errorf("user %d is %w: her browser got status %d, and was sent to %q", user, ErrSignedOut, resp.StatusCode(), query)
-		}
-		return nil
-	})
-	return form, err
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.urls[v.at]+v.login.AuthorizeTarget(), nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Cookie", cookie)
+	resp, err := v.client.Do(req)
+	if err != nil {
+		return nil, errUnavailable
+	}
+	_, _ = io.Copy(io.Discard, resp.Body) // so that the connection stays open
+	_ = resp.Body.Close()
+
+	query, isBack := strings.CutPrefix(resp.Header.Get("Location"), redirectURI+"?")
+	form := v.login.CodeForm(query)
+	switch {
+	case resp.StatusCode == http.StatusServiceUnavailable, strings.Contains(query, "temporarily_unavailable"):
+		return nil, errUnavailable
+	case !isBack || form.Get("code") == "":
+		return nil, fmt.Errorf("user %d is %w: her browser got status %d, and was sent to %q", user, ErrSignedOut, resp.StatusCode, query)
+	}
+	return form, nil
 }
 
 // requestTokens posts a token request, and keeps the refresh token of the answer for the user.
-func (v *visitor) requestTokens(user int, form url.Values) error {
-	prepare := func(req *fasthttp.Request) {
-		req.Header.SetMethod(fasthttp.MethodPost)
-		req.Header.SetContentType("application/x-www-form-urlencoded")
-		req.Header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(v.Client.ID+":"+v.Client.Secret)))
-		req.SetBodyString(form.Encode())
-	}
-	return v.send("/oauth2/token", prepare, func(resp *fasthttp.Response) error {
-		var got proc.Tokens
-		if json.Unmarshal(resp.Body(), &got) != nil || got.Refresh == "" {
-			return fmt.Errorf("user %d is %w: %s got status %d: %s", user, ErrSignedOut, form.Get("grant_type"), resp.StatusCode(), resp.Body())
-		}
+func (v *visitor) requestTokens(ctx context.Context, user int, form url.Values) error {
+	got, err := proc.API{Base: v.urls[v.at], HTTP: v.client}.RequestTokens(ctx, v.Client, form)
+	switch status := proc.StatusOf(err); {
+	case err == nil:
 		v.refresh[user], v.hasCome[user] = got.Refresh, true
 		return nil
-	})
-}
-
-func (v *visitor) send(target string, prepare func(*fasthttp.Request), read func(*fasthttp.Response) error) error {
-	req, resp := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
-	defer fasthttp.ReleaseRequest(req)
-	defer fasthttp.ReleaseResponse(resp)
-
-	req.SetRequestURI(v.urls[v.at] + target)
-	prepare(req)
-	if err := v.client.DoTimeout(req, resp, requestTimeout); err != nil || resp.StatusCode() == fasthttp.StatusServiceUnavailable {
+	case status == 0, status == http.StatusServiceUnavailable:
 		return errUnavailable
 	}
-	return read(resp)
+	return fmt.Errorf("user %d is %w: %s: %w", user, ErrSignedOut, form.Get("grant_type"), err)
 }
