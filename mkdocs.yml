@@ -109,6 +109,7 @@ nav:
           - operate/signers.md
           - operate/troubleshoot.md
           - operate/repair.md
+          - operate/size.md
           - operate/load-test.md
       - Security:
           - security/model.md

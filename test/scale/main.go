@@ -1,6 +1,5 @@
 // Command scale takes a cluster with many signed-in users through all that works on its whole state, under steady logins and
-// refreshes. It does so at a tenth of the size first, and prints the costs of both runs and their ratio. docs/operate/size.md has
-// our results.
+// refreshes. It does so at a tenth of the size first, and prints the costs of both runs and their ratio. See docs/operate/size.md.
 //
 // It fails if an acknowledged write is lost, if somebody is signed out but by the restore, or if a data folder outgrows the manual's
 // rule. It never fails because of a time.

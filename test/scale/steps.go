@@ -42,11 +42,13 @@ func (r *run) measureRequests(ctx context.Context) error {
 	}
 	follower := r.Cluster.NodesExcept(leader)[0]
 
+	const applying = "keyraft_apply_seconds_sum"
+	count := float64(min(r.users, 20_000))
 	for logins, name := range []string{"refresh", "login"} {
-		const count, applying = 20_000, "keyraft_apply_seconds_sum"
 		before, errBefore := follower.ReadMetrics(ctx)
 		cost, err := r.Measure(func() error {
-			_, err := r.Run(ctx, crowd.Load{Nodes: []*proc.Node{leader}, Connections: 4 * connections, Logins: float64(logins), Count: count})
+			load := crowd.Load{Nodes: []*proc.Node{leader}, Connections: 4 * connections, Logins: float64(logins), Count: int64(count)}
+			_, err := r.Run(ctx, load)
 			return err
 		})
 		after, errAfter := follower.ReadMetrics(ctx)
@@ -74,19 +76,9 @@ func (r *run) catchUp(ctx context.Context) error {
 		return err
 	}
 
-	// The leader keeps some entries before its snapshot, so it must have written more than those.
-	const sinceSnapshot, kept = "keyraft_log_since_snapshot_bytes", 4096
-	atKill, err := leader.ReadMetrics(ctx)
-	for last, isCut := atKill, false; err == nil && !isCut; {
-		_, errLoad := r.Run(ctx, crowd.Load{Nodes: r.Running(), Connections: connections, Logins: steadyLogins, Count: 5000})
-		now, errNow := leader.ReadMetrics(ctx)
-		isCut = now[sinceSnapshot] < last[sinceSnapshot] && last["keyraft_applied_index"] > atKill["keyraft_applied_index"]+kept
-		last, err = now, errors.Join(errLoad, errNow)
-	}
-	if err != nil {
+	if err := r.outrun(ctx, leader); err != nil {
 		return err
 	}
-
 	if err := r.beside(ctx, "catch-up from a snapshot", r.Cluster.Nodes, func() error { return r.Restart(ctx, follower) }); err != nil {
 		return err
 	}
@@ -94,6 +86,25 @@ func (r *run) catchUp(ctx context.Context) error {
 		return errors.Join(errors.New("the follower has installed no snapshot"), err)
 	}
 	return nil
+}
+
+// outrun writes until the leader takes a snapshot after which its log no longer reaches back to this moment.
+func (r *run) outrun(ctx context.Context, leader *proc.Node) error {
+	const sinceSnapshot, applied = "keyraft_log_since_snapshot_bytes", "keyraft_applied_index"
+	first, err := leader.ReadMetrics(ctx)
+
+	// This is what a leader keeps by default for a follower that is down.
+	keptBytes, keptEntries := min(256<<20, first["keyraft_store_disk_bytes"]/4), 4096.0
+	for last, written := first, 0.0; err == nil; {
+		_, errLoad := r.Run(ctx, crowd.Load{Nodes: r.Running(), Connections: connections, Logins: steadyLogins, Count: 1000})
+		now, errNow := leader.ReadMetrics(ctx)
+		grown := now[sinceSnapshot] - last[sinceSnapshot]
+		if err = errors.Join(errLoad, errNow); grown < 0 && written > 1.25*keptBytes && last[applied] > first[applied]+keptEntries {
+			break
+		}
+		last, written = now, written+max(grown, 0)
+	}
+	return err
 }
 
 func (r *run) killLeader(ctx context.Context) error {
