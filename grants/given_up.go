@@ -10,7 +10,7 @@ type Caller interface {
 
 var errGivenUp = oauth.TemporarilyUnavailable.With("the connection was closed before the answer was ready, so the grant is unused; try again")
 
-// checkCaller comes before each write that assumes a living caller: one that uses a grant up, confirms that a token is handed out,
+// checkCaller comes before each step that assumes a living caller: one that uses a grant, confirms that a token is handed out,
 // or punishes a reuse. A caller that has given up may have tried again at another node, or will. A thief gains nothing by hanging
 // up, since the request then yields no token (ADR 5).
 func (x *tokenRequest) checkCaller() error {

@@ -91,6 +91,9 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 		if _, err := p.cfg.View(ctx, state.Local); err != nil {
 			return clients.WrapViewError(err)
 		}
+		if err := x.checkCaller(); err != nil {
+			return err
+		}
 	}
 
 	d, client := &x.out, x.in.Client
@@ -125,9 +128,6 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 		return nil
 	}
 
-	if err := x.checkCaller(); err != nil {
-		return err
-	}
 	result, err := p.cfg.Propose(ctx, c)
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown) && c.ValueKind != "":

@@ -254,7 +254,7 @@ func (p *Pipeline) isUnanswered(f *state.RefreshFamily) bool {
 // over, so the write usually follows the response. It must be the request's last step: if the write may succeed, so
 // must the request.
 func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number uint64) error {
-	if err := x.checkCaller(); err != nil {
+	if err := x.checkCaller(); err != nil { // again, since the rotation may have waited for an election
 		return err
 	}
 
