@@ -122,9 +122,10 @@ type Config struct {
 	TrailingLogs uint64 // log entries retained after a snapshot, for lagging followers; 0: 4096
 
 	// Optional test hooks. LogFault runs before each log write, and its error counts as a disk error.
-	// BeforeApply runs before each entry.
+	// BeforeApply runs before each entry, and BeforeMerge in the pause of a restore.
 	LogFault    func(op string) error
 	BeforeApply func(index uint64)
+	BeforeMerge func()
 	// UnsafeNoSync lets a test skip the fsync of the Raft log. No setting reaches it.
 	UnsafeNoSync bool
 	// CommitTimeout is how long an idle leader waits until it repeats its commit index, in case a commit notice

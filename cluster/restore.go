@@ -25,6 +25,8 @@ var (
 	errStopping    = fmt.Errorf("%w: this node is stopping", command.ErrUnavailable)
 	errLeaderMoved = fmt.Errorf("%w: %w", command.ErrUnavailable, member.Refuse(member.Unavailable, codeLeaderMoved,
 		"the leader changed while the restore was prepared, so nothing was changed; restore again"))
+	errUploadEnded = fmt.Errorf("%w: %w", command.ErrUnavailable, member.Refuse(member.Unavailable, "upload_ended",
+		"the connection ended before the whole backup had come, so nothing was changed; restore again"))
 )
 
 // Restore replaces the state of the whole cluster with a backup, and has no time limit. A follower forwards the backup to the leader.
@@ -53,12 +55,12 @@ type restoration struct {
 	cancel  context.CancelCauseFunc
 	release func() // see installer.sendAhead
 	room    restoreRoom
-	head    uint64 // the highest that a member has reported
+	head    uint64 // the highest that a member or a gateway has reported
 }
 
 func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.RestoreOptions) (result member.RestoreResult, err error) {
 	if !b.restoring.TryLock() {
-		return result, member.Refuse(member.Conflict, "restore_running", "another restore is running; wait for it")
+		return result, member.Refuse(member.Conflict, "restore_running", "another restore or a dry run is running; wait for it")
 	}
 	defer b.restoring.Unlock()
 	b.jobs.begin(member.RestoreJob{Node: b.id.NodeID, DryRun: opts.DryRun, BeganAt: b.cfg.Now().Unix()})
@@ -67,15 +69,17 @@ func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.
 	job, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(b.ctx, func() { cancel(errStopping) })()
-	detach := context.AfterFunc(ctx, func() { cancel(fmt.Errorf("%w: the caller has gone", command.ErrUnavailable)) })
+	detach := context.AfterFunc(ctx, func() { cancel(errUploadEnded) })
 	defer detach()
 
 	x := &restoration{
 		backups: b, opts: opts, caller: command.CallerFrom(ctx), term: b.group.raft.CurrentTerm(),
 		dir: filepath.Join(b.cfg.DataDir, restoreDir, "scratch"), cancel: cancel, release: func() {},
 	}
-	result, err = x.run(job, &backupReader{from: r, proceed: func(bytes int) error { return x.proceed(job, bytes) }, atEnd: func() {
-		if !opts.DryRun {
+	result, err = x.run(job, &backupReader{from: r, proceed: func(bytes int) error { return x.proceed(job, bytes) }, atEnd: func(err error) {
+		if !errors.Is(err, io.EOF) { // the file is not to blame
+			cancel(errUploadEnded)
+		} else if !opts.DryRun {
 			detach()
 			b.jobs.enter(member.PhaseCopying)
 		}
@@ -90,7 +94,7 @@ func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.
 type backupReader struct {
 	from    io.Reader
 	proceed func(bytes int) error
-	atEnd   func()
+	atEnd   func(error)
 }
 
 func (r *backupReader) Read(p []byte) (int, error) {
@@ -98,8 +102,8 @@ func (r *backupReader) Read(p []byte) (int, error) {
 	if refusal := r.proceed(n); refusal != nil {
 		return 0, refusal
 	}
-	if errors.Is(err, io.EOF) {
-		r.atEnd()
+	if err != nil {
+		r.atEnd(err)
 	}
 	return n, err
 }
@@ -209,6 +213,9 @@ func (x *restoration) awaitRestorable(ctx context.Context) {
 // be lost.
 func (x *restoration) install(ctx context.Context, staged *fsm.StagedBackup) (member.RestoreResult, error) {
 	x.awaitRestorable(ctx)
+	if x.cfg.ReportedHead != nil { // before the pause, since it waits for members that hang; later heads are the leader's own
+		x.head = max(x.head, x.cfg.ReportedHead(ctx))
+	}
 	if err := x.fsm.Flush(); err != nil { // so that the safety checkpoint has little left to flush
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
 	}
@@ -282,8 +289,8 @@ func (x *restoration) merge(ctx context.Context, staged *fsm.StagedBackup) (fsm.
 
 	now := x.fsm.View()
 	head := max(x.head, now.Head()) // numbering continues above all that a member or a gateway has seen (I5)
-	if x.cfg.ReportedHead != nil {
-		head = max(head, x.cfg.ReportedHead(ctx))
+	if x.cfg.BeforeMerge != nil {
+		x.cfg.BeforeMerge()
 	}
 	indexes := handover{replaced: now.Index(), restored: x.group.raft.LastIndex() + 1}
 	report, err := staged.Merge(fsm.RestorePlan{

@@ -98,13 +98,13 @@ func sendBackup(ctx context.Context, stream peer.Peer_RestoreClient, r io.Reader
 
 	buf := make([]byte, chunkSize)
 	for {
-		n, err := io.ReadFull(r, buf)
+		n, err := r.Read(buf)
 		isRefused := n > 0 && stream.Send(&peer.Chunk{Data: buf[:n]}) != nil
-		if isRefused || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if isRefused || errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
-			return err
+			return errUploadEnded
 		}
 	}
 }

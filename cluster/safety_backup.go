@@ -32,7 +32,7 @@ const (
 	safetyRetry = time.Minute
 )
 
-// safetyName depends only on the epoch, so failed attempts push no older backup out.
+// safetyName depends only on the epoch, so failed attempts leave at most one file.
 func safetyName(epoch uint64) string { return fmt.Sprintf("epoch-%06d", epoch) }
 
 func (b *backups) safetyPath(name string) string {
@@ -65,7 +65,9 @@ func (x *restoration) withSafetyBackup(ctx context.Context, install func() (memb
 		result.Warnings = append(result.Warnings, fmt.Sprintf("the restore is done, but the file of its safety backup is not written yet; "+
 			"node %s keeps that state and tries again, so check its disk and its log", x.id.NodeID))
 		notify(x.safetyFailed)
+		return result, nil
 	}
+	x.removeOldSafetyBackups(name)
 	return result, nil
 }
 
@@ -129,7 +131,7 @@ func (b *backups) finishSafetyBackups() (err error) {
 	return err
 }
 
-// saveSafetyBackup turns a checkpoint into a verified file, and removes the oldest safety backups.
+// saveSafetyBackup turns a checkpoint into a verified file.
 func (b *backups) saveSafetyBackup(name string, advance func(bytes int64)) error {
 	checkpoint, path := b.safetyPath(name+checkpointSuffix), b.safetyPath(name+portableSuffix)
 	unfinished := b.safetyPath("unfinished")
@@ -147,8 +149,15 @@ func (b *backups) saveSafetyBackup(name string, advance func(bytes int64)) error
 	if err := errors.Join(storage.Remove(b.cfg.Storage, spent), storage.Move(b.cfg.Storage, checkpoint, spent)); err != nil {
 		return err
 	}
-	err := storage.Remove(b.cfg.Storage, spent)
+	if err := storage.Remove(b.cfg.Storage, spent); err != nil {
+		b.log.Warn("cannot remove the checkpoint of a safety backup", "error", err)
+	}
+	return nil
+}
 
+// removeOldSafetyBackups makes up for the one with this name. Only a restore that is known to have taken effect may call it.
+func (b *backups) removeOldSafetyBackups(name string) {
+	var err error
 	saved, _ := fs.Glob(os.DirFS(b.safetyPath("")), "epoch-*"+portableSuffix) // sorted, and the pattern is valid
 	others := slices.DeleteFunc(saved, func(other string) bool { return other == name+portableSuffix })
 	for _, old := range others[:max(len(others)+1-maxSafetyBackups, 0)] {
@@ -157,7 +166,6 @@ func (b *backups) saveSafetyBackup(name string, advance func(bytes int64)) error
 	if err != nil {
 		b.log.Warn("cannot remove an old safety backup", "error", err)
 	}
-	return nil
 }
 
 // writePortable writes the rows of a checkpoint to a file, and reads them back.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -41,8 +42,8 @@ func (f callOnRead) Read([]byte) (int, error) {
 // startWithPauseHook starts a cluster whose leader calls *inPause while a restore pauses writes.
 func startWithPauseHook(t *testing.T, voters int, change func(*cluster.Config)) (c *testcluster.Cluster, inPause *func()) {
 	inPause = new(func() {})
-	hook := func(string) uint64 { (*inPause)(); return 0 }
-	return testcluster.StartWith(t, voters, testcluster.Options{ReportedHead: hook, Change: change}), inPause
+	hook := func(string) { (*inPause)() }
+	return testcluster.StartWith(t, voters, testcluster.Options{BeforeMerge: hook, Change: change}), inPause
 }
 
 func TestWritesPauseOnlyForTheLastStepOfARestore(t *testing.T) {
@@ -102,7 +103,7 @@ func TestARestoreOutlivesItsCallerOnlyAfterTheUpload(t *testing.T) {
 		require.Error(t, err)
 		job := awaitEnd()
 		assert.Equal(t, member.RestoreFailed, job.State)
-		assert.Contains(t, job.Error, "the caller has gone")
+		assert.Contains(t, job.Error, "the connection ended")
 		assert.Equal(t, taken.Epoch, leader.FSM().View().Epoch())
 
 		ctx, leave = context.WithCancel(t.Context())
@@ -245,5 +246,72 @@ func TestFollowersServeTheOldStateUntilARestoreIsCommitted(t *testing.T) {
 		spared.Store("")
 		require.NoError(t, <-restored)
 		c.EqualChecksums()
+	})
+}
+
+func TestGatewaysAreAskedForTheirHeadBeforeWritesPause(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		const reported = 1 << 30
+		var leader *testcluster.Node
+		c, _ := startWithPauseHook(t, 1, func(cfg *cluster.Config) {
+			cfg.ReportedHead = func(context.Context) uint64 {
+				mustRevoke(t, leader, "while a member hangs")
+				return reported
+			}
+		})
+		leader = c.AwaitLeader()
+		old, _ := mustBackup(t, leader)
+
+		got, err := leader.Restore(t.Context(), bytes.NewReader(old), member.RestoreOptions{})
+		require.NoError(t, err)
+		assert.Greater(t, got.Head, uint64(reported))
+		assertRevokedAt(t, leader, "while a member hangs")
+	})
+}
+
+func TestABrokenUploadIsNotBlamedOnTheFile(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c, _ := startWithPauseHook(t, 3, nil)
+		leader := c.AwaitLeader()
+		old, _ := mustBackup(t, leader)
+
+		for _, n := range []*testcluster.Node{leader, c.Followers()[0]} {
+			broken := io.MultiReader(bytes.NewReader(old[:len(old)/2]), iotest.ErrReader(io.ErrUnexpectedEOF))
+			_, err := n.Restore(t.Context(), broken, member.RestoreOptions{})
+			assert.ErrorContains(t, err, "the connection ended")
+			c.WaitFor("the leader to give up", func() bool { return leader.RunningNode().LastRestore(t.Context()).State == member.RestoreFailed })
+			assert.Contains(t, leader.RunningNode().LastRestore(t.Context()).Error, "the connection ended")
+		}
+	})
+}
+
+func TestARestoreThatMayHaveFailedDeletesNoSafetyBackup(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c, _ := startWithPauseHook(t, 1, nil)
+		n := c.AwaitLeader()
+		old, _ := mustBackup(t, n)
+		var first member.RestoreResult
+		for i := range 3 {
+			got, err := n.Restore(t.Context(), bytes.NewReader(old), member.RestoreOptions{})
+			require.NoError(t, err)
+			if i == 0 {
+				first = got
+			}
+		}
+
+		dir := filepath.Join(n.Dir, "safety-backups")
+		_, err := n.FSM().Checkpoint(filepath.Join(dir, "epoch-000004.checkpoint")) // as a crash in the pause leaves it
+		require.NoError(t, err)
+		n.Kill()
+		n.Restart()
+		c.WaitFor("the fourth file", func() bool {
+			_, err := os.Stat(filepath.Join(dir, "epoch-000004.snap"))
+			return err == nil
+		})
+		time.Sleep(time.Second)
+		assert.FileExists(t, filepath.Join(n.Dir, first.SafetyBackup.File))
 	})
 }

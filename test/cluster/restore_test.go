@@ -245,12 +245,11 @@ func TestRestoreThatLostItsMajorityFails(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		var c *testcluster.Cluster
 		var armed atomic.Bool
-		// A long lease, so that the leader still leads when it comes from ReportedHead to raft.
-		c = testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second, ReportedHead: func(node string) uint64 {
+		// A long lease, so that the leader still leads when it comes from BeforeMerge to raft.
+		c = testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 2 * time.Second, BeforeMerge: func(node string) {
 			if armed.CompareAndSwap(true, false) {
 				c.Net.IsolateNode(node)
 			}
-			return 0
 		}})
 
 		mustRevoke(t, c.AnyNode(), "k11")
@@ -378,7 +377,7 @@ func TestARestoreLosesNoWriteOfAnotherLeader(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		var meanwhile func()
-		c := testcluster.StartWith(t, 3, testcluster.Options{ReportedHead: func(string) uint64 { meanwhile(); return 0 }})
+		c := testcluster.StartWith(t, 3, testcluster.Options{BeforeMerge: func(string) { meanwhile() }})
 		leader, other := c.AwaitLeader(), c.Followers()[0]
 		old, _ := mustBackup(t, leader)
 		ctx := timeoutContext(t, time.Minute)

@@ -103,7 +103,7 @@ func TestTheClusterIsChangedByOperatorsAlone(t *testing.T) {
 	guarded := adminapi.GuardCluster(w.fakeCluster(), w.Propose)
 	reads := []string{
 		"Status", "Warnings", "Quorum", "Setup", "Members", "Checksum", "Metrics", "GatewayGossipKey", "Certificates", "LogLevels",
-		"Sealing", "ParseIssuer",
+		"Sealing", "ParseIssuer", "LastRestore",
 	}
 	ctx := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Tenant, Tenant: "acme"})
 	all := reflect.ValueOf(guarded)

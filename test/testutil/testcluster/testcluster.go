@@ -45,16 +45,16 @@ type Options struct {
 	Write     time.Duration // write timeout; 0: the default
 	// LogFault is called before each write of a node's log store, BeforeApply
 	// before each entry that it applies.
-	LogFault     func(node, op string) error
-	BeforeApply  func(node string, index uint64)
-	Now          func(node string) time.Time
-	ReportedHead func(node string) uint64 // called during a restore
-	Storage      storage.Options
-	Gossip       bool                                    // needs real sockets, and so the real clock
-	Sockets      bool                                    // real TCP, for benchmarks; Cluster.Net then has no effect
-	Metrics      func(node string) prometheus.Registerer // called at each start
-	Keys         *seal.Keyring                           // sealing keys; nil: new ones
-	Change       func(*cluster.Config)                   // called at each start of each node
+	LogFault    func(node, op string) error
+	BeforeApply func(node string, index uint64)
+	Now         func(node string) time.Time
+	BeforeMerge func(node string) // called in the pause of a restore
+	Storage     storage.Options
+	Gossip      bool                                    // needs real sockets, and so the real clock
+	Sockets     bool                                    // real TCP, for benchmarks; Cluster.Net then has no effect
+	Metrics     func(node string) prometheus.Registerer // called at each start
+	Keys        *seal.Keyring                           // sealing keys; nil: new ones
+	Change      func(*cluster.Config)                   // called at each start of each node
 }
 
 // Cluster is a Raft cluster whose nodes all run inside the test process.
@@ -239,8 +239,8 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	if n.c.opts.BeforeApply != nil {
 		cfg.BeforeApply = func(index uint64) { n.c.opts.BeforeApply(n.Name, index) }
 	}
-	if n.c.opts.ReportedHead != nil {
-		cfg.ReportedHead = func(context.Context) uint64 { return n.c.opts.ReportedHead(n.Name) }
+	if n.c.opts.BeforeMerge != nil {
+		cfg.BeforeMerge = func() { n.c.opts.BeforeMerge(n.Name) }
 	}
 	if n.c.opts.Now != nil {
 		cfg.Now = func() time.Time { return n.c.opts.Now(n.Name) }

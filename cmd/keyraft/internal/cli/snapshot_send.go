@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -27,6 +28,7 @@ func (a *api) sendSnapshot(
 	ctx context.Context, path string, f *io.SectionReader, params restoreParams,
 ) (result member.RestoreResult, answer json.RawMessage, err error) {
 	r := requestOf(admin.RestoreSnapshot(&params))
+	begun := time.Now()
 	var isSent, isAnswered atomic.Bool
 	// A node of an older release, or a proxy that buffers, says nothing until the end.
 	watched, alive, stop := a.watchStream(ctx, func() bool { return isSent.Load() && !isAnswered.Load() && a.isLive(ctx) })
@@ -62,8 +64,10 @@ func (a *api) sendSnapshot(
 		return result, nil, fmt.Errorf("%w; nothing was changed", err)
 	}
 
-	const advice = "the outcome is unknown, since a restore goes on without this command; " +
-		"'keyraft operator status' shows how it has ended"
+	// A node forgets a restore that its crash has cut short, and then shows the one before.
+	advice := "the outcome is unknown, since a restore goes on without this command; " +
+		"'keyraft operator status' shows how it has ended: it has failed if last_restore is missing or older than " +
+		formatUnixTime(fmt.Append(nil, begun.Unix()))
 	if ctx.Err() != nil {
 		_, _ = fmt.Fprintln(a.io.Err, "keyraft: "+advice) // the error of an interruption is not printed
 	}
