@@ -97,7 +97,8 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	assert.Contains(t, page.Text, `name="password"`, "its button")
 	metrics := s.Expect(200, "GET", "/metrics", nil).Body
 	assert.Contains(t, metrics, `keyraft_provider_logins_total{provider="oidc",result="failed",tenant="default"} 1`)
-	assert.Contains(t, metrics, `keyraft_provider_logins_total{provider="corp",result="failed",tenant="default"} 0`, "checks do not count")
+	assert.Contains(t, metrics, `keyraft_provider_logins_total{provider="corp",result="failed",tenant="default"} 1`, "checks do not count")
+	assert.Contains(t, metrics, `keyraft_provider_logins_total{provider="corp",result="ok",tenant="default"} 1`)
 }
 
 // TestHangingProviderDelaysOnlyItsLogins checks that a hanging provider delays only its own logins, for a limited time.

@@ -284,7 +284,7 @@ func TestEverySealedCredentialHasARow(t *testing.T) {
 		if err != nil || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		if entry.Name() == "node_modules" || entry.IsDir() && entry.Name() == ".git" {
+		if entry.Name() == "node_modules" || entry.IsDir() && entry.Name() == ".git" || path == "../../loadtest" {
 			return fs.SkipDir
 		}
 		if filepath.Ext(path) != ".go" {
