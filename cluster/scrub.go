@@ -55,8 +55,6 @@ type pacedWriter struct {
 	pace    func(bytes int)
 }
 
-func newPacedWriter(ctx context.Context) pacedWriter { return pacedWriter{ctx.Err, newPacer(ctx)} }
-
 func (w pacedWriter) Write(p []byte) (int, error) {
 	w.pace(len(p))
 	return len(p), w.stopped()

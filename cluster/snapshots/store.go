@@ -241,7 +241,7 @@ func (r *Reader) Read(p []byte) (n int, err error) {
 			return 0, r.store.noteDamage(r.id, err)
 		}
 	}
-	if n, err = r.data.Read(p); err != nil && err != io.EOF {
+	if n, err = r.data.Read(p); err != nil && !errors.Is(err, io.EOF) {
 		err = r.store.noteDamage(r.id, err)
 	}
 	return n, err

@@ -142,15 +142,11 @@ func (b *Batch) get(key []byte) ([]byte, bool) {
 	return must(value, err), true
 }
 
-// read decodes a row, and reports whether it exists. If not, into stays as it is.
-func (b *Batch) read(key []byte, into proto.Message) bool {
-	raw, ok := b.get(key)
-	if !ok {
-		return false
+// read decodes a row. If there is none, into stays as it is.
+func (b *Batch) read(key []byte, into proto.Message) {
+	if raw, ok := b.get(key); ok {
+		abortOn(decode(key[0], raw, into))
 	}
-
-	abortOn(decode(key[0], raw, into))
-	return true
 }
 
 // readRecord returns the record in a row, or nil. The caller may modify it.
