@@ -67,16 +67,15 @@ func WatchWrites(ctx context.Context, at proc.API) (stop func() (writes uint64, 
 	}
 }
 
-// AwaitSweep waits until the leader has deleted what ends at ExpireAt, and returns for how long it has worked on that. All other load
-// must go to the leader.
+// AwaitSweep waits until the leader has deleted what ends at ExpireAt, and returns for how long it has worked on that.
 func (c *Crowd) AwaitSweep(ctx context.Context, leader *proc.Node) (time.Duration, error) {
 	const latestStart, quiet = 12 * time.Second, 3 * time.Second
 	var first, last time.Time
-	own, err := countOwnCommands(ctx, leader)
+	own, err := c.countOwnCommands(ctx, leader)
 	for err == nil && (time.Since(c.ExpireAt) < latestStart || time.Since(last) < quiet) {
 		sleep(ctx, 250*time.Millisecond)
 		var now float64
-		if now, err = countOwnCommands(ctx, leader); now > own {
+		if now, err = c.countOwnCommands(ctx, leader); now > own {
 			own, last = now, time.Now()
 			if first.Before(c.ExpireAt) {
 				first = last
@@ -87,12 +86,17 @@ func (c *Crowd) AwaitSweep(ctx context.Context, leader *proc.Node) (time.Duratio
 }
 
 // countOwnCommands returns how many commands of the log the leader has proposed for no request.
-func countOwnCommands(ctx context.Context, leader *proc.Node) (float64, error) {
+func (c *Crowd) countOwnCommands(ctx context.Context, leader *proc.Node) (float64, error) {
 	series, err := leader.ReadMetrics(ctx)
 	own := series["keyraft_raft_entry_commands_sum"]
-	for name, value := range series {
-		if strings.HasPrefix(name, "keyraft_writes_total{") {
-			own -= value
+	for _, n := range c.Running() { // afterwards, so that no request is in the log and not yet counted
+		if err == nil {
+			series, err = n.ReadMetrics(ctx)
+		}
+		for name, value := range series {
+			if strings.HasPrefix(name, "keyraft_writes_total{") {
+				own -= value
+			}
 		}
 	}
 	return own, err
