@@ -169,10 +169,7 @@ func (p *phone) post(ctx context.Context, m *member, form url.Values) tokenAnswe
 	if err != nil {
 		return tokenAnswer{}
 	}
-	answered := make(chan tokenAnswer, 1)
-	go func() {
-		answered <- exchange(ctx, conn, proc.Client{ID: p.login.Client.ID, Secret: p.login.Client.Secret}, form)
-	}()
+	answered := sendForm(ctx, conn, proc.Client{ID: p.login.Client.ID, Secret: p.login.Client.Secret}, form)
 
 	isCode := form.Has("code")
 	note := func(answer tokenAnswer, isRead bool) {
@@ -217,20 +214,26 @@ func outcomeOfGrant(answer tokenAnswer) outcome {
 	return gotFailed
 }
 
-// exchange sends one token request over conn, reads the answer, and closes conn.
-func exchange(ctx context.Context, conn net.Conn, client proc.Client, form url.Values) (answer tokenAnswer) {
-	defer func() { _ = conn.Close() }()
+// sendForm returns once it has sent a token request over conn. It then reads the answer in the background, and closes conn.
+func sendForm(ctx context.Context, conn net.Conn, client proc.Client, form url.Values) <-chan tokenAnswer {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, issuer+"/oauth2/token", strings.NewReader(form.Encode()))
-	if err != nil {
-		return answer
-	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	request.SetBasicAuth(client.ID, client.Secret)
-	if conn.SetDeadline(time.Now().Add(2*requestTimeout)) != nil || request.Write(conn) != nil {
-		return answer
+	if err == nil {
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		request.SetBasicAuth(client.ID, client.Secret)
+		_ = conn.SetDeadline(time.Now().Add(2 * requestTimeout)) // if these fail, so does the read
+		_ = request.Write(conn)
 	}
 
-	response, err := http.ReadResponse(bufio.NewReader(conn), request)
+	answered := make(chan tokenAnswer, 1)
+	go func() {
+		defer func() { _ = conn.Close() }()
+		answered <- readAnswer(conn)
+	}()
+	return answered
+}
+
+func readAnswer(conn net.Conn) (answer tokenAnswer) {
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		return answer
 	}
