@@ -139,11 +139,14 @@ func TestASnapshotOnItsWayIsKnown(t *testing.T) {
 	for _, accepted := range []bool{false, true} {
 		go func() {
 			rpc := <-nodes[1].Consumer()
+			_, err := io.ReadAll(rpc.Reader) // the request alone can arrive before the sender has begun with the data
+			assert.NoError(t, err)
 			assert.True(t, nodes[0].HasSentSnapshot(0), "the sender knows of no snapshot while it sends one")
 			rpc.Respond(&raft.InstallSnapshotResponse{Success: accepted}, nil)
 		}()
-		request := &raft.InstallSnapshotRequest{RPCHeader: newHeartbeatRequest(nodes[0].LocalAddr()).RPCHeader}
-		require.NoError(t, nodes[0].InstallSnapshot("x", nodes[1].LocalAddr(), request, &raft.InstallSnapshotResponse{}, bytes.NewReader(nil)))
+		request := &raft.InstallSnapshotRequest{RPCHeader: newHeartbeatRequest(nodes[0].LocalAddr()).RPCHeader, Size: 1}
+		data := bytes.NewReader([]byte{1})
+		require.NoError(t, nodes[0].InstallSnapshot("x", nodes[1].LocalAddr(), request, &raft.InstallSnapshotResponse{}, data))
 		assert.Equal(t, accepted, nodes[0].HasSentSnapshot(time.Hour), "accepted")
 		assert.False(t, nodes[0].HasSentSnapshot(0), "accepted")
 	}
