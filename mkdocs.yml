@@ -136,6 +136,7 @@ nav:
           - reference/users.md
           - reference/identity-sources.md
           - reference/provider-logins.md
+          - reference/own-login.md
           - reference/saml.md
           - reference/nodes.md
           - reference/bin.md

@@ -69,7 +69,9 @@ func inheritApproval(old, next *state.Client) *state.Approval {
 // addsPrivilege reports whether an update gives a client a privilege that needs an administrator's approval.
 // An administrator who grants such a privilege implicitly approves the client.
 func addsPrivilege(old, next *state.Client) bool {
-	adminScopes := slices.DeleteFunc(slices.Clone(next.GetScopes()), func(scope string) bool { return !oauth.IsAdminScope(scope) })
+	adminScopes := slices.DeleteFunc(slices.Clone(next.GetScopes()), func(scope string) bool {
+		return !oauth.IsAdminScope(scope) && scope != oauth.ScopeRevoke
+	})
 	return addsItem(adminScopes, old.GetScopes()) ||
 		next.GetSkipConsent() && !old.GetSkipConsent() ||
 		next.GetIntrospectAny() && !old.GetIntrospectAny() ||
@@ -194,7 +196,7 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 // the client and shares it (see state.FieldAccess and state.FieldPrivilege).
 func copyMembers() []string {
 	return []string{
-		"approved", "only_roles", "scope", "grant_types", "response_types", "authorization_details_types",
+		"approved", "only_roles", "identity_provider", "scope", "grant_types", "response_types", "authorization_details_types",
 		"redirect_uris", "post_logout_redirect_uris", "request_uris",
 		"initiate_login_uri", "frontchannel_logout_uri", "backchannel_logout_uri", "subject_type", "sector_identifier_uri", "allowed_origins",
 		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection",

@@ -95,6 +95,9 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 	if i := slices.IndexFunc(r.GrantTypes, NeedsEarlierConsent); i >= 0 && !r.SkipConsent && !CanAskForConsent(r.GrantTypes) {
 		w = append(w, metadataError("skip_consent", fmt.Sprintf("skip_consent: the grant %s needs the consent of the tenant's users, and this client has no grant that could ask them; turn skip_consent on", r.GrantTypes[i])))
 	}
+	if r.IdentityProvider != "" && slices.ContainsFunc(r.GrantTypes, func(g string) bool { return oauth.GrantType(g).SignsInHere() }) {
+		w = append(w, metadataError("grant_types", "grant_types: with identity_provider, the password, Kerberos and NTLM grants are refused; remove them"))
+	}
 	if r.ExchangeImpersonation {
 		w = append(w, metadataError("token_exchange_impersonation", "token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)"))
 	}

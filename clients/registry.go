@@ -119,6 +119,7 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 
 	c.Approval = reg.decideApproval(v, old, c)
 	c.WasGivenReading = v.GivesReadingTo(old, c)
+	c.WasGivenRevoking = v.GivesRevokingTo(old, c)
 	c.DeveloperResources = reg.listDeveloperResources(old, c)
 	if err := checkURLClient(c, old); err != nil {
 		return nil, err

@@ -398,6 +398,7 @@ func (r *Registry) buildSelfClient(
 	c.SoftwareStatement = statement
 	c.Approval = inheritApproval(old, c)
 	c.WasGivenReading = old.GetWasGivenReading()
+	c.WasGivenRevoking = old.GetWasGivenRevoking()
 	return c, r.verifySector(ctx, c, old)
 }
 

@@ -33,6 +33,9 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 	if err := checkOnlyRoles(v, c, old); err != nil {
 		return err
 	}
+	if err := checkIdentityProvider(v, c, old); err != nil {
+		return err
+	}
 	if err := checkClaimReferences(v, c, old); err != nil {
 		return err
 	}
@@ -76,6 +79,22 @@ func checkOnlyRoles(v *state.View, c, old *state.Client) error {
 		if v.Role(c.GetTenant(), role) == nil && !slices.Contains(old.GetOnlyRoles(), role) {
 			return fieldErrorf("only_roles", "there is no role %q; create it first", role)
 		}
+	}
+	return nil
+}
+
+// checkIdentityProvider refuses a provider at which the client's users could not sign in. One that was deleted later admits nobody,
+// and blocks no other change.
+func checkIdentityProvider(v *state.View, c, old *state.Client) error {
+	name := c.GetIdentityProvider()
+	if name == "" || name == old.GetIdentityProvider() {
+		return nil
+	}
+	switch p := v.IdentityProvider(c.GetTenant(), name); {
+	case p == nil:
+		return fieldErrorf("identity_provider", "there is no identity provider %q; create it first", name)
+	case !p.Serves(c.GetId()):
+		return fieldErrorf("identity_provider", "%s is only for other clients; add this one to its clients first", name)
 	}
 	return nil
 }

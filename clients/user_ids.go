@@ -21,6 +21,13 @@ func checkNoUser(v *state.View, tenant, id string) error {
 	if taken {
 		return errUserID
 	}
+	owner, err := v.IssuerOfSubject(tenant, id)
+	if err != nil {
+		return err
+	}
+	if state.IsProviderOwner(owner) {
+		return fieldErrorf("client_id", "a deleted user had this id from her identity provider, and may return; choose another id")
+	}
 	if isUserID(id) {
 		return fieldErrorf("client_id", "it has the form of a user's id, which a user had or may get; choose another id")
 	}

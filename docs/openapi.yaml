@@ -260,6 +260,7 @@ paths:
   /admin/v1/expiring: {$ref: 'openapi/keys.yaml#/paths/~1admin~1v1~1expiring'}
 
   /device: {$ref: 'openapi/login.yaml#/paths/~1device'}
+  /device/{provider}: {$ref: 'openapi/login.yaml#/paths/~1device~1{provider}'}
   /oauth2/device: {$ref: 'openapi/login.yaml#/paths/~1oauth2~1device'}
   /requests: {$ref: 'openapi/login.yaml#/paths/~1requests'}
   /oauth2/authorize: {$ref: 'openapi/login.yaml#/paths/~1oauth2~1authorize'}
@@ -529,7 +530,7 @@ components:
     adminToken:
       type: http
       scheme: bearer
-      description: An admin token, or an access token with the scope `keyraft:admin` and this server as its audience. Such an access token is valid only for its own tenant's paths. A bound token also requires its DPoP proof or client certificate. The scope `keyraft:apis` is enough for paths under `/admin/v1/apis`, for `/admin/v1/explain`, and for listing scopes and key managers. A read-only admin token, or the scope `keyraft:read`, is enough for every GET but the snapshot, for the previews, for `/admin/v1/explain` and for dry runs. In the admin API, the scope `keyraft:cluster` gives the same rights as a cluster admin token. To make changes with that scope, the user must have signed in within the last 15 minutes.
+      description: An admin token, or an access token with the scope `keyraft:admin` and this server as its audience. Such an access token is valid only for its own tenant's paths. A bound token also requires its DPoP proof or client certificate. The scope `keyraft:apis` is enough for paths under `/admin/v1/apis`, for `/admin/v1/explain`, and for listing scopes and key managers. A read-only admin token, or the scope `keyraft:read`, is enough for every GET but the snapshot, for the previews, for `/admin/v1/explain` and for dry runs. An admin token that only revokes, or a client's own token with `keyraft:revoke`, is enough to revoke a person by `subject`, and for `/admin/v1/receipt`. In the admin API, the scope `keyraft:cluster` gives the same rights as a cluster admin token. To make changes with that scope, the user must have signed in within the last 15 minutes.
   # Other components join the document when something refers to them. An event stream cannot refer to its events.
   schemas:
     ClusterMetrics: {$ref: 'openapi/cluster.yaml#/components/schemas/ClusterMetrics'}

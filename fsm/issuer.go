@@ -147,7 +147,7 @@ func (s step) claimSubject(c *command.ClaimSubject) command.Result {
 	switch {
 	case owner == "":
 		s.PutIssuerOfSubject(c.GetTenant(), c.GetSubject(), c.GetIssuer())
-	case !s.ShareSubjects(c.GetTenant(), owner, c.GetIssuer()):
+	case !s.ShareSubjects(c.GetTenant(), owner, c.GetIssuer()) && !s.SharesWithProvider(c.GetTenant(), owner, c.GetIssuer()):
 		return reject(command.Conflict)
 	}
 	return command.Result{}

@@ -31,6 +31,10 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	if owner != "" && owner != next.GetId() || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
 		return reject(command.Conflict)
 	}
+	keepsSubject := old == nil && next.GetSubjectOwner() != ""
+	if keepsSubject && !s.mayKeepSubject(next) {
+		return reject(command.Conflict)
+	}
 	if verdict := s.checkScimUser(next); verdict != command.Accepted {
 		return command.Result{Reject: verdict}
 	}
@@ -88,6 +92,9 @@ func (s step) putUser(c *command.PutUser) command.Result {
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
 
+	if keepsSubject && s.IssuerOfSubject(next.GetTenant(), next.GetId()) == "" {
+		s.PutIssuerOfSubject(next.GetTenant(), next.GetId(), next.GetSubjectOwner())
+	}
 	s.markHeld(old, next)
 	s.PutUser(old, next)
 	if old.GetDisabled() && s.IsActive(next) {
@@ -97,6 +104,13 @@ func (s step) putUser(c *command.PutUser) command.Result {
 		s.addCredential(m)
 	}
 	return r
+}
+
+// mayKeepSubject reports whether nobody else has the sub that a new user brings from her provider.
+func (s step) mayKeepSubject(u *state.User) bool {
+	tenant, id := u.GetTenant(), u.GetId()
+	wasDeleted := s.Deletion(tenant, state.DeletedUser, id) != nil
+	return !s.IsSubject(tenant, id) && s.MayKeepSubject(tenant, u.GetSubjectOwner(), s.IssuerOfSubject(tenant, id), wasDeleted)
 }
 
 // deleteUser removes a user with their credentials and consents, and revokes their tokens. Their sessions and

@@ -27,6 +27,7 @@ type StartRequest struct {
 type StartedDevice struct {
 	DeviceCode, UserCode string
 	Issuer               string // the tenant's issuer, which is the base URL of its pages
+	Provider             string // the client's identity_provider
 	ExpiresIn, Interval  int64  // seconds
 }
 
@@ -66,7 +67,7 @@ func (p *Pipeline) StartDevice(ctx context.Context, v *state.View, req *StartReq
 	}
 	return &StartedDevice{
 		DeviceCode: code, UserCode: pending.FormatUserCode(d.GetUserCode()), Issuer: start.issuer,
-		ExpiresIn: pending.DeviceLifetime, Interval: d.GetInterval(),
+		ExpiresIn: pending.DeviceLifetime, Interval: d.GetInterval(), Provider: start.auth.Client.GetIdentityProvider(),
 	}, nil
 }
 

@@ -29,6 +29,8 @@ func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 		return oauth.UnauthorizedClient.Withf("this tenant has not accepted the grant type %s for the client, which another tenant shares; ask its administrator to accept the application again", grant)
 	case !slices.Contains(client.GetGrantTypes(), string(grant)):
 		return oauth.UnauthorizedClient.Withf("the client is not registered for the grant type %s", grant)
+	case client.GetIdentityProvider() != "" && grant.SignsInHere():
+		return oauth.UnauthorizedClient.Withf("the client's users sign in only at its identity_provider, so it cannot use the grant type %s", grant)
 	}
 	return nil
 }

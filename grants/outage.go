@@ -87,13 +87,13 @@ func (x *assertion) isUncontested(v *state.View) bool {
 	if x.sub != x.subject { // it is qualified by the issuer's name
 		return true
 	}
-	tenant, isReserved := x.issuer.GetTenant(), bindsSubject(x.issuer, x.subject)
+	tenant, isReserved := x.issuer.GetTenant(), x.issuer.BindsSubject(x.subject)
 	if !isReserved && slices.ContainsFunc(v.KeyManagers(tenant), (*state.KeyManager).AllowsExchange) {
 		return false
 	}
 
 	return !slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
 		rival := !other.GetMapToUser() && !v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName())
-		return rival && (!isReserved || bindsSubject(other, x.subject))
+		return rival && (!isReserved || other.BindsSubject(x.subject))
 	})
 }

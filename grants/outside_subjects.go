@@ -1,9 +1,7 @@
 package grants
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,17 +14,25 @@ import (
 
 // chooseSubject sets x.sub for an assertion whose subject has no account here. It is the asserted subject if that
 // belongs to the assertion's issuer, or is free. Otherwise it is qualified by the issuer's name, so that two
-// outsiders never yield the same sub (ADR 3). It fails if the sub is that of a local user or client.
+// outsiders never yield the same sub (ADR 3). It fails if the sub is that of a client, or of a user who has not kept it
+// from her provider.
 func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 	tenant, issuer := x.issuer.GetTenant(), x.issuer.RecordName()
 	x.sub = x.subject
-	if err := checkNotLocal(v, tenant, x.sub, code); err != nil {
+	user, err := v.UserBySubject(tenant, x.sub)
+	if err != nil {
 		return err
 	}
+	owner := user.GetSubjectOwner() // her provider has a sub as another issuer would
+	if v.Client(tenant, x.sub) != nil || user != nil && (owner == "" || user.GetId() != x.sub) {
+		return errLocalSubject(code)
+	}
 
-	owner, err := v.IssuerOfSubject(tenant, x.sub)
+	if user == nil {
+		owner, err = v.IssuerOfSubject(tenant, x.sub)
+	}
 	plain := !v.IsQualifiedSubject(tenant, x.subject)
-	x.ownsSub = plain && owner != "" && v.ShareSubjects(tenant, owner, issuer)
+	x.ownsSub = plain && owner != "" && (v.ShareSubjects(tenant, owner, issuer) || v.SharesWithProvider(tenant, owner, issuer))
 	if x.ownsSub || err != nil {
 		return err
 	}
@@ -54,35 +60,24 @@ func checkNotLocal(v *state.View, tenant, subject string, code oauth.Code) error
 		return err
 	}
 	if v.Client(tenant, subject) != nil || user != nil {
-		return code.With("its subject matches a user or client of this tenant, whom its issuer may not assert")
+		return errLocalSubject(code)
 	}
 	return nil
+}
+
+func errLocalSubject(code oauth.Code) error {
+	return code.With("its subject matches a user or client of this tenant, whom its issuer may not assert")
 }
 
 // isReserved reports whether another trusted issuer has a better right to the assertion's subject, although it
 // has not used it yet. Otherwise an issuer could take the name of somebody else's workload by asking first.
 func (x *assertion) isReserved(v *state.View) bool {
 	tenant := x.issuer.GetTenant()
-	return !bindsSubject(x.issuer, x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
+	return !x.issuer.BindsSubject(x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
 		if other.GetMapToUser() || v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName()) {
 			return false
 		}
-		return bindsSubject(other, x.subject)
-	})
-}
-
-// bindsSubject reports whether the bound_claims of i, or of one of its client rules, name this subject by a pattern
-// that does not match all.
-func bindsSubject(i *state.TrustedIssuer, subject string) bool {
-	claim := cmp.Or(i.GetSubjectClaim(), "sub")
-	value, _ := json.Marshal(subject) // a string always encodes
-	conditions := slices.Clip(i.GetBoundClaims())
-	for _, rule := range i.GetClientMapping() {
-		conditions = append(conditions, rule.GetBoundClaims()...)
-	}
-	return slices.ContainsFunc(conditions, func(b *state.BoundClaim) bool {
-		patterns := slices.DeleteFunc(slices.Clone(b.GetPatterns()), func(p string) bool { return strings.Trim(p, "*") == "" })
-		return b.GetName() == claim && oauth.ClaimMatches(map[string]json.RawMessage{claim: value}, claim, patterns)
+		return other.BindsSubject(x.subject)
 	})
 }
 

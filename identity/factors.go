@@ -22,6 +22,9 @@ const AMRFactors = "mfa"
 // ACRPassword is the acr value of a login with one factor.
 const ACRPassword = "urn:keyraft:acr:1fa"
 
+// ACRFactors is the acr value of a login with two factors.
+const ACRFactors = "urn:keyraft:acr:2fa"
+
 // AMRExternal is the amr value of a login at an external provider. RFC 8176 defines no value for this.
 const AMRExternal = "ext"
 
@@ -89,13 +92,16 @@ func RemainingMarks(v *state.View, user *state.User, marks []byte) ([]byte, erro
 	return selectMarks(v, user, func(mark []byte) bool { return bytes.Contains(marks, mark) })
 }
 
-// selectMarks returns the marks of the user's second factors and recovery codes for which keep is true.
+// selectMarks returns the marks of the user's second factors and recovery codes, and those of providers, for which keep is true.
 func selectMarks(v *state.View, user *state.User, keep func(mark []byte) bool) (marks []byte, err error) {
 	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
 	for _, c := range have {
 		if mark := MarkOf(c.GetId()); c.GetKind() != state.KindExternal && keep(mark) {
 			marks = append(marks, mark...)
 		}
+	}
+	for _, p := range v.IdentityProviders(user.GetTenant()) {
+		marks = append(marks, ProviderMarks(p, func(claim, value string) bool { return keep(providerMark(p, claim, value)) })...)
 	}
 	return marks, err
 }

@@ -50,13 +50,19 @@ func ParseTOTPSecret(text string) ([]byte, error) {
 	return secret, nil
 }
 
-// ImportUser creates a user who comes from another server. id is the ID that the user keeps, or "" for a new
-// one. totp is the base32 secret of the user's authenticator (SHA-1, six digits, 30 seconds), or "".
+// ImportedID is the ID that a user from another server keeps.
+type ImportedID struct {
+	ID           string // "" for a new one
+	SubjectOwner string // set if it is her subject at a provider with keep_subjects, and FindSubjectObstacle has passed it
+}
+
+// ImportUser creates a user who comes from another server.
+// totp is the base32 secret of the user's authenticator (SHA-1, six digits, 30 seconds), or "".
 // links are her accounts at identity providers. One write stores all, so an interrupted import leaves no partial user.
 func (f *Factors) ImportUser(
-	ctx context.Context, v *state.View, tenant string, p *Profile, id, totp string, links ...*state.Credential,
+	ctx context.Context, v *state.View, tenant string, p *Profile, kept ImportedID, totp string, links ...*state.Credential,
 ) (*state.User, error) {
-	u := f.cfg.Users
+	u, id := f.cfg.Users, kept.ID
 	record, err := p.toRecord(nil)
 	if err != nil {
 		return nil, err
@@ -67,8 +73,9 @@ func (f *Factors) ImportUser(
 			return nil, err
 		}
 	}
-	if id != "" && !IsImportableID(id) {
-		return nil, validation.Errorf("imported.id", "must be a UUID in lower case; omit it to give the user a new id")
+	if id != "" && !IsImportableID(id) && kept.SubjectOwner == "" {
+		return nil, validation.Errorf("imported.id",
+			"must be a UUID in lower case, or the subject of one of her links at a provider with keep_subjects; omit it to give the user a new id")
 	}
 	if _, err := u.applyPassword(ctx, v, tenant, record, p); err != nil {
 		return nil, err
@@ -85,6 +92,7 @@ func (f *Factors) ImportUser(
 	}
 	record.Tenant = tenant
 	record.Id = id
+	record.SubjectOwner = kept.SubjectOwner
 
 	for _, link := range links {
 		if v.FollowsPeople() { // or else her first login after that does it

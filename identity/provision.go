@@ -50,6 +50,8 @@ type ExternalUser struct {
 	// Account is the ID of her account, if that is not the one that follows from Store and ID. A new one is created with Link.
 	Account string            `json:"-"`
 	Link    *state.Credential `json:"-"`
+	// SubjectOwner is set if her provider keeps its subjects; see state.User.SubjectOwner.
+	SubjectOwner string `json:"-"`
 
 	namedGroups []string // see state.User.NamedGroups
 
@@ -160,6 +162,12 @@ func (p *ExternalUser) checkNotEnded(v *state.View, old *state.User) (err error)
 // its deletion, if there was one. It fails only if the store cannot be read.
 func FormerAccount(v *state.View, p *ExternalUser) (*state.User, error) {
 	d, err := v.Deletion(p.Tenant, state.DeletedUser, externalUserID(p))
+	if p.SubjectOwner != "" && err == nil {
+		var kept *state.Deletion
+		if kept, err = v.Deletion(p.Tenant, state.DeletedUser, p.ID); kept.DeletedAt() > d.DeletedAt() {
+			d = kept
+		}
+	}
 	return &state.User{Tenant: p.Tenant, SessionsAfter: min(d.DeletedAt()*1000, v.Clock()), SessionsHead: d.GetHead()}, err
 }
 
@@ -260,6 +268,9 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	}
 	row.Tenant = p.Tenant
 	row.Id = id
+	if old == nil && id == p.ID {
+		row.SubjectOwner = p.SubjectOwner
+	}
 	row.Store = p.Store
 	row.StoreUser = p.ID
 	row.ProvedAt = max(old.GetProvedAt(), p.ProvedAt)

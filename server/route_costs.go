@@ -67,6 +67,7 @@ var readCosts = map[httpapi.Cost]string{
 
 		/account /account/authenticator /account/connect /account/email /account/passkey /account/password /account/recovery
 		/account/remove /account/verify /assets/{name} /branding.css /branding.svg /continue /device /forgot /login/callback/{provider}
+		/device/{provider}
 		/login/left /login/negotiate /login/provider /oauth2/authorize /oauth2/check_session /oauth2/device /oauth2/logout /oidc/logout
 		/requests /reset /saml/continue /saml/metadata /saml/slo /saml/sso /sign-up /sign-up/account
 

@@ -878,6 +878,7 @@ components:
           redirect_uris: {type: array, items: {type: string}}
           scope: {type: string}
           resources: {type: array, items: {type: string}, description: Values that the client can send as resource or audience}
+          identity_provider: {type: string, description: 'The only identity provider at which the client''s users sign in. It is asked at every authorization, and no login page is shown. Needs feature level 3'}
           only_roles: {type: array, items: {type: string, minLength: 1, maxLength: 255}, description: 'A user needs one of these roles to get tokens through the client. If omitted, no role is required'}
           default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names no resource or audience. It overrides the defaults of the application and the tenant}
           access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens'}

@@ -435,6 +435,10 @@ components:
           private_key_id: {type: string, maxLength: 512, description: The `kid` of that key at the provider}
           assertion_audience: {type: string, description: 'The `aud` of those assertions: `issuer` or `token_endpoint`. If omitted, the stored one is kept. A first key gets `issuer`, or `token_endpoint` below feature level 3'}
           token_endpoint_auth_method: {type: string, description: 'How the client secret is sent: `client_secret_basic` or `client_secret_post`. Defaults to the first, unless the discovery document rules that out. Needs feature level 3'}
+          forward_parameters: {type: array, maxItems: 16, items: {type: string, minLength: 1, maxLength: 64}, description: 'Parameters of an authorization request that an OpenID provider gets too, such as `org`. Needs feature level 3'}
+          second_factor_acr: {type: array, maxItems: 16, items: {type: string, minLength: 1, maxLength: 512}, description: 'A login with one of these values of `acr` (SAML: AuthnContextClassRef) has passed a second factor. The provider is asked for them when one is needed. Needs feature level 3'}
+          second_factor_amr: {type: array, maxItems: 16, items: {type: string, minLength: 1, maxLength: 512}, description: 'A login whose `amr` has one of these values has passed a second factor. Needs feature level 3'}
+          keep_subjects: {type: boolean, description: 'A new account gets its subject at the provider as its ID, and so as the `sub` of its tokens. Needs feature level 3'}
           local_logout: {type: boolean, description: 'If true, a logout here does not sign the user out at the provider. Needs feature level 3'}
           ca_certificates: {$ref: 'common.yaml#/x-properties/ca_certificates'}
           client_certificate: {$ref: 'common.yaml#/x-properties/client_certificate'}

@@ -77,6 +77,7 @@ paths:
               type: object
               properties:
                 user_code: {type: string, description: Case and punctuation are ignored}
+                identity_provider: {type: string, description: The provider at which the user signs in}
                 flow: {type: string, description: 'The device request, sealed and bound to this browser'}
                 decision: {$ref: '#/x-properties/decision'}
       responses:
@@ -86,6 +87,28 @@ paths:
           content:
             text/html: {schema: {type: string}}
         <<: *form-errors
+  /device/{provider}:
+    get:
+      operationId: deviceAtProvider
+      tags: [Login]
+      summary: Show the form for a user code, with a login at one identity provider
+      description: This is the `verification_uri` of a client with `identity_provider`. An unknown name is ignored.
+      x-keyraft-tenanted: true
+      security: []
+      parameters:
+        - {name: provider, in: path, required: true, schema: {type: string}}
+        - {name: user_code, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The form
+          headers: *page
+          content:
+            text/html: {schema: {type: string}}
+        '400': {$ref: 'common.yaml#/components/responses/H400'}
+        '404': {$ref: 'common.yaml#/components/responses/H404'}
+        '405': {$ref: 'common.yaml#/components/responses/H405'}
+        '500': {$ref: 'common.yaml#/components/responses/H500'}
+        '503': {$ref: 'common.yaml#/components/responses/H503'}
   /oauth2/device:
     get:
       operationId: deviceBesideOAuth
@@ -113,6 +136,8 @@ paths:
       summary: Show the pending requests of the signed-in user (OpenID Connect CIBA)
       x-keyraft-tenanted: true
       security: []
+      parameters:
+        - {name: identity_provider, in: query, description: The provider at which the user signs in, schema: {type: string}}
       responses:
         '200':
           description: The list of requests, or the login page
@@ -172,6 +197,8 @@ paths:
         - {name: prompt, in: query, schema: {type: string}}
         - {name: max_age, in: query, schema: {type: string}}
         - {name: login_hint, in: query, schema: {type: string}}
+        - {name: identity_provider, in: query, description: 'Leads straight to this provider, unless the client names one. An unknown name is ignored', schema: {type: string}}
+        - {name: kc_idp_hint, in: query, description: Keycloak's name for `identity_provider`, schema: {type: string}}
         - $ref: '#/components/parameters/UILocales'
         - {name: acr_values, in: query, schema: {type: string}}
         - {name: id_token_hint, in: query, schema: {type: string}}
@@ -216,6 +243,8 @@ paths:
                 prompt: {$ref: 'oauth.yaml#/x-properties/prompt'}
                 max_age: {type: string, description: In seconds}
                 login_hint: {type: string}
+                identity_provider: {type: string, description: 'Leads straight to this provider, unless the client names one. An unknown name is ignored'}
+                kc_idp_hint: {type: string, description: Keycloak's name for `identity_provider`}
                 ui_locales: {type: string}
                 acr_values: {type: string}
                 id_token_hint: {type: string}

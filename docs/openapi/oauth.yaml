@@ -212,6 +212,8 @@ paths:
                 prompt: {$ref: '#/x-properties/prompt'}
                 max_age: {type: string, description: In seconds}
                 login_hint: {type: string}
+                identity_provider: {type: string, description: 'Leads straight to this provider, unless the client names one. An unknown name is ignored'}
+                kc_idp_hint: {type: string, description: Keycloak's name for `identity_provider`}
                 ui_locales: {type: string}
                 acr_values: {type: string}
                 id_token_hint: {type: string}

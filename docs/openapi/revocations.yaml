@@ -41,6 +41,9 @@ paths:
         404 means that nothing was revoked because the user, client or application is unknown. A deleted target stays
         known while its tokens may still be valid. Subjects asserted by a trusted issuer stay known for at least one
         month. With `force=true`, the server accepts any `subject`.
+
+        An admin token with `revoke_only`, or a client's own token with `keyraft:revoke`, may name only a person in `subject`.
+        She need not have an account.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:

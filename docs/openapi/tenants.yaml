@@ -70,7 +70,7 @@ paths:
       tags: [Tenants]
       summary: Create a cluster admin token
       description: |-
-        The token allows every operation in every tenant, unless it is `backup_only` or `read_only`.
+        The token allows every operation in every tenant, unless it is `backup_only`, `read_only` or `revoke_only`.
       security: [{adminToken: []}]
       parameters:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
@@ -574,6 +574,7 @@ components:
         ttl: {$ref: 'common.yaml#/components/schemas/Duration'}
         backup_only: {type: boolean, description: The token may only take backups. Not for the tokens of a tenant}
         read_only: {type: boolean, description: 'The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing'}
+        revoke_only: {type: boolean, description: The token may only revoke people by `subject` and read receipts. Needs feature level 3}
     TenantToken:
       type: object
       required: [id, name, created_at]
@@ -584,6 +585,7 @@ components:
         expires_at: {type: integer, format: int64, description: Omitted if the token never expires}
         backup_only: {$ref: '#/components/schemas/TenantTokenRequest/properties/backup_only'}
         read_only: {$ref: '#/components/schemas/TenantTokenRequest/properties/read_only'}
+        revoke_only: {$ref: '#/components/schemas/TenantTokenRequest/properties/revoke_only'}
     TenantTokenMade:
       type: object
       required: [id, name, token, created_at]

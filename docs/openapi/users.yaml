@@ -556,7 +556,7 @@ components:
           writeOnly: true
           description: What a user brings from another server. Accepted only on creation
           properties:
-            id: {type: string, description: The ID that the user keeps as sub. It must be a UUID in lower case}
+            id: {type: string, description: 'The ID that the user keeps as sub. It must be a UUID in lower case, or the subject of one of her links at a provider with `keep_subjects`, which is then the default'}
             totp_secret: {type: string, description: 'The base32 secret of an authenticator app that uses SHA-1, 6 digits and 30 seconds'}
             links:
               type: array

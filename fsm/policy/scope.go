@@ -102,7 +102,8 @@ func (h *Holder) takesAsWSO2(name string) bool {
 func isOwn(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
 
 func (h *Holder) lacksApproval(name string) bool {
-	if oauth.IsAdminScope(name) && !h.forUser { // for a user, her role decides
+	revokes := name == oauth.ScopeRevoke && h.client.GetWasGivenRevoking()
+	if (oauth.IsAdminScope(name) || revokes) && !h.forUser { // for a user, her role decides
 		return !h.isApproved || h.isShared()
 	}
 	if h.isApproved {

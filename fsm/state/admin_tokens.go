@@ -2,10 +2,12 @@ package state
 
 import "github.com/keyraft/keyraft/storage"
 
-// IsLimited reports whether the token may only take backups, or only read.
-func (t *AdminToken) IsLimited() bool { return t.GetBackupOnly() || t.GetReadOnly() }
+// IsLimited reports whether the token may only take backups, only read, or only revoke.
+func (t *AdminToken) IsLimited() bool {
+	return t.GetBackupOnly() || t.GetReadOnly() || t.GetRevokeOnly()
+}
 
-// AdminToken returns the operator's token with that hash. It hides the tokens that may only take backups or only read,
+// AdminToken returns the operator's token with that hash. It hides the limited tokens,
 // so that no caller can mistake one for an operator's.
 func (v *View) AdminToken(hash [32]byte) *AdminToken {
 	if t := v.AdminOrBackupToken(hash); t != nil && !t.IsLimited() {

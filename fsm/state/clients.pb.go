@@ -123,9 +123,10 @@ type Client struct {
 	// CORS origins besides those of redirect_uris
 	AllowedOrigins []string `protobuf:"bytes,78,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`
 	// Login and logout.
-	OnlyRoles                         []string `protobuf:"bytes,79,rep,name=only_roles,json=onlyRoles,proto3" json:"only_roles,omitempty"`                // its users need one of these roles; empty: none
-	SkipConsent                       bool     `protobuf:"varint,80,opt,name=skip_consent,json=skipConsent,proto3" json:"skip_consent,omitempty"`         // for first-party clients
-	DefaultMaxAge                     int64    `protobuf:"varint,81,opt,name=default_max_age,json=defaultMaxAge,proto3" json:"default_max_age,omitempty"` // seconds; 0: none
+	OnlyRoles                         []string `protobuf:"bytes,79,rep,name=only_roles,json=onlyRoles,proto3" json:"only_roles,omitempty"`                        // its users need one of these roles; empty: none
+	SkipConsent                       bool     `protobuf:"varint,80,opt,name=skip_consent,json=skipConsent,proto3" json:"skip_consent,omitempty"`                 // for first-party clients
+	IdentityProvider                  string   `protobuf:"bytes,2000,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"` // name of the only place at which its users sign in
+	DefaultMaxAge                     int64    `protobuf:"varint,81,opt,name=default_max_age,json=defaultMaxAge,proto3" json:"default_max_age,omitempty"`         // seconds; 0: none
 	DefaultAcrValues                  []string `protobuf:"bytes,82,rep,name=default_acr_values,json=defaultAcrValues,proto3" json:"default_acr_values,omitempty"`
 	InitiateLoginUri                  string   `protobuf:"bytes,83,opt,name=initiate_login_uri,json=initiateLoginUri,proto3" json:"initiate_login_uri,omitempty"`
 	PostLogoutRedirectUris            []string `protobuf:"bytes,84,rep,name=post_logout_redirect_uris,json=postLogoutRedirectUris,proto3" json:"post_logout_redirect_uris,omitempty"`
@@ -136,11 +137,12 @@ type Client struct {
 	// ID tokens and userinfo.
 	SubjectType          string   `protobuf:"bytes,89,opt,name=subject_type,json=subjectType,proto3" json:"subject_type,omitempty"` // "" or public, pairwise
 	SectorIdentifierUri  string   `protobuf:"bytes,90,opt,name=sector_identifier_uri,json=sectorIdentifierUri,proto3" json:"sector_identifier_uri,omitempty"`
-	SectorApart          bool     `protobuf:"varint,240,opt,name=sector_apart,json=sectorApart,proto3" json:"sector_apart,omitempty"`               // it has chosen its sector itself, and shares it only with others that have
-	WasGivenReading      bool     `protobuf:"varint,260,opt,name=was_given_reading,json=wasGivenReading,proto3" json:"was_given_reading,omitempty"` // keyraft:read was once added to it as a built-in scope
-	IdTokenLifetime      int64    `protobuf:"varint,91,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`  // seconds
-	IdTokenClaims        []string `protobuf:"bytes,92,rep,name=id_token_claims,json=idTokenClaims,proto3" json:"id_token_claims,omitempty"`         // user claims that ID tokens carry, too
-	IdTokenOmitSid       bool     `protobuf:"varint,93,opt,name=id_token_omit_sid,json=idTokenOmitSid,proto3" json:"id_token_omit_sid,omitempty"`   // ID tokens have no sid claim
+	SectorApart          bool     `protobuf:"varint,240,opt,name=sector_apart,json=sectorApart,proto3" json:"sector_apart,omitempty"`                   // it has chosen its sector itself, and shares it only with others that have
+	WasGivenReading      bool     `protobuf:"varint,260,opt,name=was_given_reading,json=wasGivenReading,proto3" json:"was_given_reading,omitempty"`     // keyraft:read was once added to it as a built-in scope
+	WasGivenRevoking     bool     `protobuf:"varint,2001,opt,name=was_given_revoking,json=wasGivenRevoking,proto3" json:"was_given_revoking,omitempty"` // the same for keyraft:revoke
+	IdTokenLifetime      int64    `protobuf:"varint,91,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`      // seconds
+	IdTokenClaims        []string `protobuf:"bytes,92,rep,name=id_token_claims,json=idTokenClaims,proto3" json:"id_token_claims,omitempty"`             // user claims that ID tokens carry, too
+	IdTokenOmitSid       bool     `protobuf:"varint,93,opt,name=id_token_omit_sid,json=idTokenOmitSid,proto3" json:"id_token_omit_sid,omitempty"`       // ID tokens have no sid claim
 	RequireAuthTime      bool     `protobuf:"varint,94,opt,name=require_auth_time,json=requireAuthTime,proto3" json:"require_auth_time,omitempty"`
 	IdTokenAlg           string   `protobuf:"bytes,95,opt,name=id_token_alg,json=idTokenAlg,proto3" json:"id_token_alg,omitempty"` // "" is RS256
 	IdTokenEncryptedAlg  string   `protobuf:"bytes,96,opt,name=id_token_encrypted_alg,json=idTokenEncryptedAlg,proto3" json:"id_token_encrypted_alg,omitempty"`
@@ -774,6 +776,13 @@ func (x *Client) GetSkipConsent() bool {
 	return false
 }
 
+func (x *Client) GetIdentityProvider() string {
+	if x != nil {
+		return x.IdentityProvider
+	}
+	return ""
+}
+
 func (x *Client) GetDefaultMaxAge() int64 {
 	if x != nil {
 		return x.DefaultMaxAge
@@ -854,6 +863,13 @@ func (x *Client) GetSectorApart() bool {
 func (x *Client) GetWasGivenReading() bool {
 	if x != nil {
 		return x.WasGivenReading
+	}
+	return false
+}
+
+func (x *Client) GetWasGivenRevoking() bool {
+	if x != nil {
+		return x.WasGivenRevoking
 	}
 	return false
 }
@@ -1584,7 +1600,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x870\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xf80\n" +
 	"\x06Client\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x02id\x12\x1c\n" +
@@ -1682,7 +1698,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x0fallowed_origins\x18N \x03(\tB\f\x90\xb5\x18\x04\xc0\xb5\x18\x04ȵ\x18\tR\x0eallowedOrigins\x12'\n" +
 	"\n" +
 	"only_roles\x18O \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x05R\tonlyRoles\x12+\n" +
-	"\fskip_consent\x18P \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\vskipConsent\x12,\n" +
+	"\fskip_consent\x18P \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\vskipConsent\x126\n" +
+	"\x11identity_provider\x18\xd0\x0f \x01(\tB\b\x90\xb5\x18\x04ȵ\x18\x0eR\x10identityProvider\x12,\n" +
 	"\x0fdefault_max_age\x18Q \x01(\x03B\x04\x90\xb5\x18\x02R\rdefaultMaxAge\x122\n" +
 	"\x12default_acr_values\x18R \x03(\tB\x04\x90\xb5\x18\x02R\x10defaultAcrValues\x126\n" +
 	"\x12initiate_login_uri\x18S \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x10initiateLoginUri\x12G\n" +
@@ -1694,7 +1711,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\fsubject_type\x18Y \x01(\tB\x04\x90\xb5\x18\x03R\vsubjectType\x12<\n" +
 	"\x15sector_identifier_uri\x18Z \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x13sectorIdentifierUri\x12(\n" +
 	"\fsector_apart\x18\xf0\x01 \x01(\bB\x04\x90\xb5\x18\x02R\vsectorApart\x125\n" +
-	"\x11was_given_reading\x18\x84\x02 \x01(\bB\b\x90\xb5\x18\x01\xb0\xb5\x18\x01R\x0fwasGivenReading\x128\n" +
+	"\x11was_given_reading\x18\x84\x02 \x01(\bB\b\x90\xb5\x18\x01\xb0\xb5\x18\x01R\x0fwasGivenReading\x127\n" +
+	"\x12was_given_revoking\x18\xd1\x0f \x01(\bB\b\x90\xb5\x18\x01\xb0\xb5\x18\x01R\x10wasGivenRevoking\x128\n" +
 	"\x11id_token_lifetime\x18[ \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x0fidTokenLifetime\x12,\n" +
 	"\x0fid_token_claims\x18\\ \x03(\tB\x04\x90\xb5\x18\x04R\ridTokenClaims\x12/\n" +
 	"\x11id_token_omit_sid\x18] \x01(\bB\x04\x90\xb5\x18\x02R\x0eidTokenOmitSid\x120\n" +

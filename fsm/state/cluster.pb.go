@@ -849,10 +849,11 @@ type AdminToken struct {
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"` // "": the whole cluster
 	CreatedAt     int64                  `protobuf:"varint,3,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`    // 0: never
-	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                // describes its purpose
-	BackupOnly    bool                   `protobuf:"varint,6,opt,name=backup_only,json=backupOnly,proto3" json:"backup_only,omitempty"` // it may only take backups
-	ReadOnly      bool                   `protobuf:"varint,260,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`     // it sees what an administrator sees, and changes nothing
+	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`       // 0: never
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                   // describes its purpose
+	BackupOnly    bool                   `protobuf:"varint,6,opt,name=backup_only,json=backupOnly,proto3" json:"backup_only,omitempty"`    // it may only take backups
+	ReadOnly      bool                   `protobuf:"varint,260,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`        // it sees what an administrator sees, and changes nothing
+	RevokeOnly    bool                   `protobuf:"varint,2000,opt,name=revoke_only,json=revokeOnly,proto3" json:"revoke_only,omitempty"` // it may only end the tokens and logins of people
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -932,6 +933,13 @@ func (x *AdminToken) GetBackupOnly() bool {
 func (x *AdminToken) GetReadOnly() bool {
 	if x != nil {
 		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *AdminToken) GetRevokeOnly() bool {
+	if x != nil {
+		return x.RevokeOnly
 	}
 	return false
 }
@@ -1152,7 +1160,7 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"publicPart\x12\x16\n" +
 	"\x06status\x18\x05 \x01(\tR\x06status\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x06 \x01(\x03R\tcreatedAt\"\xc5\x01\n" +
+	"created_at\x18\x06 \x01(\x03R\tcreatedAt\"\xe7\x01\n" +
 	"\n" +
 	"AdminToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -1164,7 +1172,9 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x1f\n" +
 	"\vbackup_only\x18\x06 \x01(\bR\n" +
 	"backupOnly\x12\x1c\n" +
-	"\tread_only\x18\x84\x02 \x01(\bR\breadOnly\"U\n" +
+	"\tread_only\x18\x84\x02 \x01(\bR\breadOnly\x12 \n" +
+	"\vrevoke_only\x18\xd0\x0f \x01(\bR\n" +
+	"revokeOnly\"U\n" +
 	"\bAnswered\x12\x12\n" +
 	"\x04body\x18\x01 \x01(\fR\x04body\x12\x16\n" +
 	"\x06result\x18\x02 \x01(\fR\x06result\x12\x1d\n" +

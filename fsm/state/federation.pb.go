@@ -26,45 +26,49 @@ const (
 
 // IdentityProvider is an external server at which a tenant's users may sign in.
 type IdentityProvider struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // used in URLs and in the names of its users
-	Id              string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`     // random, so a recreated provider with the same name is a different provider
-	Kind            string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // oidc, saml
-	DisplayName     string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Disabled        bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Order           int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                                 // position on the login page
-	Issuer          string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                                // iss of its ID tokens, or its SAML entity id
-	ClientId        string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                            // Keyraft's client id at the provider
-	ClientSecret    string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`               // sealed
-	PrivateKey      []byte                 `protobuf:"bytes,30,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`                     // sealed; signs client assertions, and then client_secret is not used
-	PrivateKeyId    string                 `protobuf:"bytes,31,opt,name=private_key_id,json=privateKeyId,proto3" json:"private_key_id,omitempty"`             // its kid at the provider
-	AssertsToIssuer bool                   `protobuf:"varint,1300,opt,name=asserts_to_issuer,json=assertsToIssuer,proto3" json:"asserts_to_issuer,omitempty"` // aud of those assertions is the issuer, and not the token endpoint
-	AuthMethod      string                 `protobuf:"bytes,1301,opt,name=auth_method,json=authMethod,proto3" json:"auth_method,omitempty"`                   // how client_secret is sent; "": as its discovery document says
-	Tls             *ServerTLS             `protobuf:"bytes,32,opt,name=tls,proto3" json:"tls,omitempty"`
-	SigningAlg      string                 `protobuf:"bytes,35,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"` // of its RSA keys that name none; "": RS256
-	Scope           string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
-	MetadataUri     string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`           // SAML: URL of its metadata
-	Metadata        []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                    // SAML: the metadata itself, instead of metadata_uri
-	Clients         []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients at which its logins count; empty: all
-	BoundClaims     []*BoundClaim          `protobuf:"bytes,241,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`          // conditions on its logins; all must be met
-	Provision       bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                 // create an account for an unknown user
-	MakeDevelopers  bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"` // such an account gets the role developer
-	MakePartners    bool                   `protobuf:"varint,34,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`       // such an account gets the role partner, and counts as signed up
-	LinkEmail       bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`                // link to the account whose name is the verified email address
-	TrustEmail      bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`             // treat its email addresses as verified
-	SubjectClaim    string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`        // "" is sub
-	UsernameClaim   string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"`     // "": preferred_username, email or the subject
-	RolesClaim      string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
-	RoleMapping     []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
-	RolesByName     *bool                  `protobuf:"varint,240,opt,name=roles_by_name,json=rolesByName,proto3,oneof" json:"roles_by_name,omitempty"` // each of its roles gives the role of that name; unset: only while role_mapping is empty
-	ClaimMapping    []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
-	TrustAuthTime   bool                   `protobuf:"varint,23,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"` // if the provider sends no authentication time, use the current time
-	LocalLogout     bool                   `protobuf:"varint,1302,opt,name=local_logout,json=localLogout,proto3" json:"local_logout,omitempty"`       // a logout here leaves the session at the provider alone
-	Signals         *Signals               `protobuf:"bytes,24,opt,name=signals,proto3" json:"signals,omitempty"`
-	RecheckAfter    int64                  `protobuf:"varint,25,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never
-	RecheckDisables bool                   `protobuf:"varint,26,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user
-	MaxUnconfirmed  int64                  `protobuf:"varint,242,opt,name=max_unconfirmed,json=maxUnconfirmed,proto3" json:"max_unconfirmed,omitempty"`   // seconds for which a login lasts that it cannot confirm; 0: every recheck must succeed
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Tenant            string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name              string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // used in URLs and in the names of its users
+	Id                string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`     // random, so a recreated provider with the same name is a different provider
+	Kind              string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // oidc, saml
+	DisplayName       string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Disabled          bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Order             int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                                 // position on the login page
+	Issuer            string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                                // iss of its ID tokens, or its SAML entity id
+	ClientId          string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                            // Keyraft's client id at the provider
+	ClientSecret      string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`               // sealed
+	PrivateKey        []byte                 `protobuf:"bytes,30,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`                     // sealed; signs client assertions, and then client_secret is not used
+	PrivateKeyId      string                 `protobuf:"bytes,31,opt,name=private_key_id,json=privateKeyId,proto3" json:"private_key_id,omitempty"`             // its kid at the provider
+	AssertsToIssuer   bool                   `protobuf:"varint,1300,opt,name=asserts_to_issuer,json=assertsToIssuer,proto3" json:"asserts_to_issuer,omitempty"` // aud of those assertions is the issuer, and not the token endpoint
+	AuthMethod        string                 `protobuf:"bytes,1301,opt,name=auth_method,json=authMethod,proto3" json:"auth_method,omitempty"`                   // how client_secret is sent; "": as its discovery document says
+	Tls               *ServerTLS             `protobuf:"bytes,32,opt,name=tls,proto3" json:"tls,omitempty"`
+	SigningAlg        string                 `protobuf:"bytes,35,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"` // of its RSA keys that name none; "": RS256
+	Scope             string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
+	MetadataUri       string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`           // SAML: URL of its metadata
+	Metadata          []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                    // SAML: the metadata itself, instead of metadata_uri
+	Clients           []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients at which its logins count; empty: all
+	BoundClaims       []*BoundClaim          `protobuf:"bytes,241,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`          // conditions on its logins; all must be met
+	Provision         bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                 // create an account for an unknown user
+	MakeDevelopers    bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"` // such an account gets the role developer
+	MakePartners      bool                   `protobuf:"varint,34,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`       // such an account gets the role partner, and counts as signed up
+	LinkEmail         bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`                // link to the account whose name is the verified email address
+	TrustEmail        bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`             // treat its email addresses as verified
+	SubjectClaim      string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`        // "" is sub
+	UsernameClaim     string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"`     // "": preferred_username, email or the subject
+	RolesClaim        string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
+	RoleMapping       []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
+	RolesByName       *bool                  `protobuf:"varint,240,opt,name=roles_by_name,json=rolesByName,proto3,oneof" json:"roles_by_name,omitempty"` // each of its roles gives the role of that name; unset: only while role_mapping is empty
+	ClaimMapping      []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
+	TrustAuthTime     bool                   `protobuf:"varint,23,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"`            // if the provider sends no authentication time, use the current time
+	ForwardParameters []string               `protobuf:"bytes,2000,rep,name=forward_parameters,json=forwardParameters,proto3" json:"forward_parameters,omitempty"` // those of an authorization request that it gets too
+	SecondFactorAcr   []string               `protobuf:"bytes,2001,rep,name=second_factor_acr,json=secondFactorAcr,proto3" json:"second_factor_acr,omitempty"`     // a login with one of these has passed a second factor
+	SecondFactorAmr   []string               `protobuf:"bytes,2002,rep,name=second_factor_amr,json=secondFactorAmr,proto3" json:"second_factor_amr,omitempty"`     // likewise
+	KeepSubjects      bool                   `protobuf:"varint,2003,opt,name=keep_subjects,json=keepSubjects,proto3" json:"keep_subjects,omitempty"`               // a new account's id is its subject there
+	LocalLogout       bool                   `protobuf:"varint,1302,opt,name=local_logout,json=localLogout,proto3" json:"local_logout,omitempty"`                  // a logout here leaves the session at the provider alone
+	Signals           *Signals               `protobuf:"bytes,24,opt,name=signals,proto3" json:"signals,omitempty"`
+	RecheckAfter      int64                  `protobuf:"varint,25,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never
+	RecheckDisables   bool                   `protobuf:"varint,26,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user
+	MaxUnconfirmed    int64                  `protobuf:"varint,242,opt,name=max_unconfirmed,json=maxUnconfirmed,proto3" json:"max_unconfirmed,omitempty"`   // seconds for which a login lasts that it cannot confirm; 0: every recheck must succeed
 	// the deleted SCIM sources that named it, whose leavers stay out; set by the state machine
 	FormerSources []*ScimSource `protobuf:"bytes,243,rep,name=former_sources,json=formerSources,proto3" json:"former_sources,omitempty"`
 	// disabling one of its users also ends what she got through a trusted issuer of the same server; true from format 3 on
@@ -337,6 +341,34 @@ func (x *IdentityProvider) GetTrustAuthTime() bool {
 	return false
 }
 
+func (x *IdentityProvider) GetForwardParameters() []string {
+	if x != nil {
+		return x.ForwardParameters
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetSecondFactorAcr() []string {
+	if x != nil {
+		return x.SecondFactorAcr
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetSecondFactorAmr() []string {
+	if x != nil {
+		return x.SecondFactorAmr
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetKeepSubjects() bool {
+	if x != nil {
+		return x.KeepSubjects
+	}
+	return false
+}
+
 func (x *IdentityProvider) GetLocalLogout() bool {
 	if x != nil {
 		return x.LocalLogout
@@ -552,7 +584,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xdf\r\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xa1\x0f\n" +
 	"\x10IdentityProvider\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
@@ -595,7 +627,11 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\frole_mapping\x18\x15 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12(\n" +
 	"\rroles_by_name\x18\xf0\x01 \x01(\bH\x00R\vrolesByName\x88\x01\x01\x12C\n" +
 	"\rclaim_mapping\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12&\n" +
-	"\x0ftrust_auth_time\x18\x17 \x01(\bR\rtrustAuthTime\x12\"\n" +
+	"\x0ftrust_auth_time\x18\x17 \x01(\bR\rtrustAuthTime\x12.\n" +
+	"\x12forward_parameters\x18\xd0\x0f \x03(\tR\x11forwardParameters\x121\n" +
+	"\x11second_factor_acr\x18\xd1\x0f \x03(\tB\x04\xc0\xb5\x18\x04R\x0fsecondFactorAcr\x121\n" +
+	"\x11second_factor_amr\x18\xd2\x0f \x03(\tB\x04\xc0\xb5\x18\x04R\x0fsecondFactorAmr\x12*\n" +
+	"\rkeep_subjects\x18\xd3\x0f \x01(\bB\x04\xc0\xb5\x18\x03R\fkeepSubjects\x12\"\n" +
 	"\flocal_logout\x18\x96\n" +
 	" \x01(\bR\vlocalLogout\x123\n" +
 	"\asignals\x18\x18 \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12#\n" +

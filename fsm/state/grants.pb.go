@@ -1435,9 +1435,15 @@ type AuthorizationRequest struct {
 	ProviderName    string        `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
 	ProviderEnds    int64         `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"` // seconds: when the provider wants the session to end; 0: it does not say
 	Pending         *PendingLogin `protobuf:"bytes,49,opt,name=pending,proto3" json:"pending,omitempty"`
-	OfflineFor      string        `protobuf:"bytes,1100,opt,name=offline_for,json=offlineFor,proto3" json:"offline_for,omitempty"`                 // id of the ProviderLogin for which the browser is fetching an offline token
-	AskedOffline    bool          `protobuf:"varint,1101,opt,name=asked_offline,json=askedOffline,proto3" json:"asked_offline,omitempty"`          // it has tried that in this flow
-	FirstFactorHead uint64        `protobuf:"varint,48,opt,name=first_factor_head,json=firstFactorHead,proto3" json:"first_factor_head,omitempty"` // head of the event log at the time of the first factor
+	OfflineFor      string        `protobuf:"bytes,1100,opt,name=offline_for,json=offlineFor,proto3" json:"offline_for,omitempty"`        // id of the ProviderLogin for which the browser is fetching an offline token
+	AskedOffline    bool          `protobuf:"varint,1101,opt,name=asked_offline,json=askedOffline,proto3" json:"asked_offline,omitempty"` // it has tried that in this flow
+	// The way to a provider that no button has chosen.
+	ProviderHint    string   `protobuf:"bytes,2000,opt,name=provider_hint,json=providerHint,proto3" json:"provider_hint,omitempty"`           // name of the provider that the request asks for
+	Forwarded       string   `protobuf:"bytes,2001,opt,name=forwarded,proto3" json:"forwarded,omitempty"`                                     // the parameters that a provider's forward_parameters lists, as a query
+	ProviderVisits  uint32   `protobuf:"varint,2002,opt,name=provider_visits,json=providerVisits,proto3" json:"provider_visits,omitempty"`    // how often the browser was sent there
+	AskedForFactor  bool     `protobuf:"varint,2003,opt,name=asked_for_factor,json=askedForFactor,proto3" json:"asked_for_factor,omitempty"`  // the provider was asked for a second factor
+	OwnLogin        *Session `protobuf:"bytes,2004,opt,name=own_login,json=ownLogin,proto3" json:"own_login,omitempty"`                       // what the login in this flow has made of the session, which another tab may renew
+	FirstFactorHead uint64   `protobuf:"varint,48,opt,name=first_factor_head,json=firstFactorHead,proto3" json:"first_factor_head,omitempty"` // head of the event log at the time of the first factor
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1850,6 +1856,41 @@ func (x *AuthorizationRequest) GetAskedOffline() bool {
 	return false
 }
 
+func (x *AuthorizationRequest) GetProviderHint() string {
+	if x != nil {
+		return x.ProviderHint
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetForwarded() string {
+	if x != nil {
+		return x.Forwarded
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetProviderVisits() uint32 {
+	if x != nil {
+		return x.ProviderVisits
+	}
+	return 0
+}
+
+func (x *AuthorizationRequest) GetAskedForFactor() bool {
+	if x != nil {
+		return x.AskedForFactor
+	}
+	return false
+}
+
+func (x *AuthorizationRequest) GetOwnLogin() *Session {
+	if x != nil {
+		return x.OwnLogin
+	}
+	return nil
+}
+
 func (x *AuthorizationRequest) GetFirstFactorHead() uint64 {
 	if x != nil {
 		return x.FirstFactorHead
@@ -2161,7 +2202,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\fbound_claims\x18\x02 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
 	"\fClaimMapping\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x14\n" +
-	"\x05local\x18\x02 \x01(\tR\x05local\"\xc5\r\n" +
+	"\x05local\x18\x02 \x01(\tR\x05local\"\x98\x0f\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
@@ -2223,7 +2264,12 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\apending\x181 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\x12 \n" +
 	"\voffline_for\x18\xcc\b \x01(\tR\n" +
 	"offlineFor\x12$\n" +
-	"\rasked_offline\x18\xcd\b \x01(\bR\faskedOffline\x12*\n" +
+	"\rasked_offline\x18\xcd\b \x01(\bR\faskedOffline\x12$\n" +
+	"\rprovider_hint\x18\xd0\x0f \x01(\tR\fproviderHint\x12\x1d\n" +
+	"\tforwarded\x18\xd1\x0f \x01(\tR\tforwarded\x12(\n" +
+	"\x0fprovider_visits\x18\xd2\x0f \x01(\rR\x0eproviderVisits\x12)\n" +
+	"\x10asked_for_factor\x18\xd3\x0f \x01(\bR\x0easkedForFactor\x127\n" +
+	"\town_login\x18\xd4\x0f \x01(\v2\x19.keyraft.state.v1.SessionR\bownLogin\x12*\n" +
 	"\x11first_factor_head\x180 \x01(\x04R\x0ffirstFactorHead\"\x81\x03\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
@@ -2269,6 +2315,7 @@ var file_fsm_state_grants_proto_goTypes = []any{
 	(*ServerTLS)(nil),            // 12: keyraft.state.v1.ServerTLS
 	(*BoundClaim)(nil),           // 13: keyraft.state.v1.BoundClaim
 	(*PendingLogin)(nil),         // 14: keyraft.state.v1.PendingLogin
+	(*Session)(nil),              // 15: keyraft.state.v1.Session
 }
 var file_fsm_state_grants_proto_depIdxs = []int32{
 	10, // 0: keyraft.state.v1.Authorization.attributes:type_name -> keyraft.state.v1.Attribute
@@ -2284,12 +2331,13 @@ var file_fsm_state_grants_proto_depIdxs = []int32{
 	13, // 10: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
 	11, // 11: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
 	14, // 12: keyraft.state.v1.AuthorizationRequest.pending:type_name -> keyraft.state.v1.PendingLogin
-	0,  // 13: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	15, // 13: keyraft.state.v1.AuthorizationRequest.own_login:type_name -> keyraft.state.v1.Session
+	0,  // 14: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_grants_proto_init() }

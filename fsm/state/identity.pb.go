@@ -77,8 +77,8 @@ func (x *Attribute) GetJson() []byte {
 	return nil
 }
 
-// User is a user of the built-in store, or a user of another store who has signed in. The id is random, never
-// changes and is the public subject.
+// User is a user of the built-in store, or a user of another store who has signed in. The id never changes and is
+// the public subject. It is random, unless she has brought it.
 type User struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Tenant   string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -126,7 +126,9 @@ type User struct {
 	// hashes of the DNs of her directory groups that were found to be the only ones with their names
 	NamedGroups []string       `protobuf:"bytes,240,rep,name=named_groups,json=namedGroups,proto3" json:"named_groups,omitempty"`
 	LinkedRoles []*LinkedRoles `protobuf:"bytes,1200,rep,name=linked_roles,json=linkedRoles,proto3" json:"linked_roles,omitempty"` // one for each provider that gives some
-	Scim        *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                    // set if a SCIM source manages the user
+	// set if the id is her subject at an identity provider; see IdentityProvider.SubjectOwner
+	SubjectOwner string    `protobuf:"bytes,2000,opt,name=subject_owner,json=subjectOwner,proto3" json:"subject_owner,omitempty"`
+	Scim         *ScimUser `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"` // set if a SCIM source manages the user
 	// the authors of her disabling; see state.ByAdministrator
 	DisabledBy []string `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`
 	// The state machine sets the rest.
@@ -433,6 +435,13 @@ func (x *User) GetLinkedRoles() []*LinkedRoles {
 		return x.LinkedRoles
 	}
 	return nil
+}
+
+func (x *User) GetSubjectOwner() string {
+	if x != nil {
+		return x.SubjectOwner
+	}
+	return ""
 }
 
 func (x *User) GetScim() *ScimUser {
@@ -1602,7 +1611,8 @@ type Scope struct {
 	Api           string       `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`             // that it belongs to, and which need not exist yet; "": it is shared
 	CreatedAt     int64        `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64       `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	GivesReading  bool         `protobuf:"varint,260,opt,name=gives_reading,json=givesReading,proto3" json:"gives_reading,omitempty"` // it is the built-in keyraft:read, and no older scope of that name
+	GivesReading  bool         `protobuf:"varint,260,opt,name=gives_reading,json=givesReading,proto3" json:"gives_reading,omitempty"`     // it is the built-in keyraft:read, and no older scope of that name
+	GivesRevoking bool         `protobuf:"varint,2000,opt,name=gives_revoking,json=givesRevoking,proto3" json:"gives_revoking,omitempty"` // the same for keyraft:revoke
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1731,6 +1741,13 @@ func (x *Scope) GetGeneration() uint64 {
 func (x *Scope) GetGivesReading() bool {
 	if x != nil {
 		return x.GivesReading
+	}
+	return false
+}
+
+func (x *Scope) GetGivesRevoking() bool {
+	if x != nil {
+		return x.GivesRevoking
 	}
 	return false
 }
@@ -1883,7 +1900,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\"9\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xca\x0e\n" +
+	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xfe\x0e\n" +
 	"\x04User\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x02id\x12 \n" +
@@ -1932,7 +1949,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\tproved_at\x18* \x01(\x03B\x04\xb0\xb5\x18\x02R\bprovedAt\x12!\n" +
 	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12,\n" +
 	"\fnamed_groups\x18\xf0\x01 \x03(\tB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vnamedGroups\x12K\n" +
-	"\flinked_roles\x18\xb0\t \x03(\v2\x1d.keyraft.state.v1.LinkedRolesB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vlinkedRoles\x124\n" +
+	"\flinked_roles\x18\xb0\t \x03(\v2\x1d.keyraft.state.v1.LinkedRolesB\b\xb0\xb5\x18\x01\xb8\xb5\x18\x01R\vlinkedRoles\x122\n" +
+	"\rsubject_owner\x18\xd0\x0f \x01(\tB\f\xb0\xb5\x18\x01\xb8\xb5\x18\x01ص\x18\x03R\fsubjectOwner\x124\n" +
 	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserB\x04ص\x18\x02R\x04scim\x12)\n" +
 	"\vdisabled_by\x18! \x03(\tB\b\xb0\xb5\x18\x01ص\x18\x01R\n" +
 	"disabledBy\x12+\n" +
@@ -2066,7 +2084,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\xea\x03\n" +
+	"generation\"\x98\x04\n" +
 	"\x05Scope\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12'\n" +
@@ -2086,7 +2104,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\r \x01(\x04R\n" +
 	"generation\x12*\n" +
-	"\rgives_reading\x18\x84\x02 \x01(\bB\x04\xb0\xb5\x18\x01R\fgivesReading\"\xd7\x02\n" +
+	"\rgives_reading\x18\x84\x02 \x01(\bB\x04\xb0\xb5\x18\x01R\fgivesReading\x12,\n" +
+	"\x0egives_revoking\x18\xd0\x0f \x01(\bB\x04\xb0\xb5\x18\x01R\rgivesRevoking\"\xd7\x02\n" +
 	"\tClaimRule\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +

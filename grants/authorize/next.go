@@ -39,7 +39,7 @@ const (
 // registry has no suitable name for a password login.
 const (
 	ACRPassword = grants.ACRPassword
-	ACRFactors  = "urn:keyraft:acr:2fa"
+	ACRFactors  = identity.ACRFactors
 )
 
 // CurrentLogin is the session and user of the browser. Session is nil if no user is signed in.
@@ -77,13 +77,22 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 		return 0, err
 	}
 
-	silent := slices.Contains(r.GetPrompt(), "none")
+	if err := checkNamedProvider(v, r, client); err != nil {
+		return 0, err
+	}
+
+	namesProvider := client.GetIdentityProvider() != ""
+	if login = login.SeenBy(v, r); namesProvider && login.Session == nil { // even prompt=none is for the provider to answer
+		return Login, nil
+	}
+
+	silent := IsSilent(r)
 	step, refusal, err := e.checkLogin(v, client, r, login)
 	if err != nil {
 		return 0, err
 	}
 	if step != 0 {
-		if silent {
+		if silent || namesProvider && step == Login {
 			return 0, &Failure{Err: refusal, Request: r}
 		}
 		return step, nil
@@ -151,6 +160,9 @@ func (e *Engine) checkLogin(
 	if !v.IdentityProviderByID(s.GetTenant(), s.GetIdentityProvider()).Serves(r.GetClientId()) {
 		return Login, oauth.LoginRequired.With("the user has signed in at an identity provider that is not for this client"), nil
 	}
+	if lacksHintedLogin(v, r, s) {
+		return Login, oauth.LoginRequired.With("the user has not signed in at the identity provider that the request names"), nil
+	}
 
 	fresh := r.GetLogin() != 0 && r.GetLogin() == s.GetGeneration() && r.GetUser() == s.GetUser()
 	if (slices.Contains(r.GetPrompt(), "login") || slices.Contains(r.GetPrompt(), "select_account")) && !fresh {
@@ -200,7 +212,7 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 	if r.GetConsentedAt() != 0 {
 		return e.exceedsStoredConsent(v, r, login)
 	}
-	if slices.Contains(r.GetPrompt(), "consent") {
+	if slices.Contains(r.GetPrompt(), "consent") && !leavesPromptToProvider(client, r) {
 		return true, nil
 	}
 	if client.SkipsConsent() {

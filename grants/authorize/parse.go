@@ -159,6 +159,9 @@ func (e *Engine) parse(
 		}
 	}
 
+	if refusal := parseProviderParams(v, r, client, form); refusal != nil {
+		return nil, &Failure{Err: refusal, Request: r}
+	}
 	if err := e.parseResources(ctx, v, r, tenant, client, form); err != nil {
 		return nil, err
 	}

@@ -30,6 +30,9 @@ func (e *Engine) BeginApproval(v *state.View, tenant, page string) *state.Author
 // nextWithoutClient returns the next login step for a user who opens the device or CIBA approval page. The
 // user has not yet selected a request to approve, so the OAuth client is unknown.
 func (e *Engine) nextWithoutClient(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (Step, error) {
+	if lacksHintedLogin(v, r, login.Session) {
+		login = CurrentLogin{}
+	}
 	step, err := e.nextForPage(v, r, login)
 	if step == Done {
 		step = Page
@@ -76,7 +79,9 @@ func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, logi
 		return err
 	}
 	r.ClientCreatedAt = client.GetCreatedAt()
-	r.HintSubject = sub.Subject
+	if client.GetIdentityProvider() == "" || r.GetWaiting() != PageDevice { // or else that provider says who she is
+		r.HintSubject = sub.Subject
+	}
 	if client.GetDefaultMaxAge() > 0 {
 		r.MaxAge = client.GetDefaultMaxAge()
 	}

@@ -20,7 +20,7 @@ const importedID = "c88e1944-a795-4045-9564-af4676e8519f"
 func (w *testEnv) importAnn() *state.User {
 	w.t.Helper()
 	ann := &identity.Profile{Username: "ann", PasswordHash: must(phraseHash())(w.t)}
-	return must(w.svc.Factors.ImportUser(w.t.Context(), w.FSM.View(), "default", ann, importedID, ""))(w.t)
+	return must(w.svc.Factors.ImportUser(w.t.Context(), w.FSM.View(), "default", ann, identity.ImportedID{ID: importedID}, ""))(w.t)
 }
 
 // TestDeletedUserIsImportedAgain checks that the logins of a deleted user stay invalid when the user's ID comes
@@ -86,6 +86,6 @@ func TestAnImportedUserIsCompleteOrAbsent(t *testing.T) {
 		}
 	}
 	ann := &identity.Profile{Username: "ann", Enabled: new(false)}
-	must(w.svc.Factors.ImportUser(t.Context(), w.FSM.View(), "default", ann, importedID, "MFRGGZDFMZTWQ2LK"))(t)
+	must(w.svc.Factors.ImportUser(t.Context(), w.FSM.View(), "default", ann, identity.ImportedID{ID: importedID}, "MFRGGZDFMZTWQ2LK"))(t)
 	check()
 }

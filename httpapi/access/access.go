@@ -47,6 +47,7 @@ type Caller struct {
 	hash       []byte // of an admin token
 	backupOnly bool
 	reads      bool // it has a read-only admin token or keyraft:read, at an endpoint that takes these
+	revokes    bool // it has an admin token that only revokes, or keyraft:revoke, likewise
 	isInDryRun bool
 	// isPrivileged says that the token can administer or read all, even if this endpoint takes it for a developer's.
 	isPrivileged bool
@@ -79,6 +80,9 @@ func (c *Caller) IsAdmin() bool { return c.reads || c.administers() }
 // IsReader reports whether the caller is an administrator only for reading. It must get no secret.
 func (c *Caller) IsReader() bool { return c.reads && !c.administers() }
 
+// IsRevoker reports whether the caller may only end the tokens and logins of people.
+func (c *Caller) IsRevoker() bool { return c.revokes && !c.administers() }
+
 // WritesAsAdmin reports whether the caller's changes have an administrator's rights.
 func (c *Caller) WritesAsAdmin() bool { return c.administers() || c.reads && c.isInDryRun }
 
@@ -94,6 +98,9 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 	p := authz.Principal{Power: authz.Read, Tenant: c.Tenant, Owner: c.AsOwner()}
 	if c.reads {
 		p.Power |= authz.Survey
+	}
+	if c.revokes {
+		p.Power |= authz.Revoke
 	}
 	if c.WritesAsAdmin() {
 		p.Power |= authz.Applications | authz.Tenant
@@ -175,10 +182,10 @@ type Authenticator struct {
 }
 
 // LookupAdminToken returns the stored record of an admin token, or nil if the token is unknown, expired or
-// only for backups. The token may be read-only.
+// only for backups or revocations. The token may be read-only.
 func (f *Authenticator) LookupAdminToken(v *state.View, token string) (*state.AdminToken, error) {
 	found, _, err := f.lookupToken(v, token, v.AdminOrBackupToken)
-	if found.GetBackupOnly() {
+	if found.GetBackupOnly() || found.GetRevokeOnly() {
 		return nil, err
 	}
 	return found, err
@@ -273,10 +280,13 @@ func (f *Authenticator) resolveCaller(
 		if t.GetReadOnly() && !slices.Contains(scopes, oauth.ScopeRead) {
 			return nil, errOnlyReads
 		}
+		if t.GetRevokeOnly() && !slices.Contains(scopes, oauth.ScopeRevoke) {
+			return nil, oauth.InsufficientScope.With("this admin token may only revoke people, and read receipts")
+		}
 		return &Caller{
 			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !t.IsLimited(),
 			name: t.GetName(), hash: hash[:], backupOnly: t.GetBackupOnly(), reads: t.GetReadOnly(), isInDryRun: f.IsInDryRun,
-			isPrivileged: true, presented: presented, scopes: scopes,
+			revokes: t.GetRevokeOnly(), isPrivileged: true, presented: presented, scopes: scopes,
 		}, nil
 	}
 
@@ -320,6 +330,9 @@ func (f *Authenticator) resolveCaller(
 		if scope == oauth.ScopeRead && (!v.HasReadScope(s.Tenant) || !ofUser && !client.GetWasGivenReading()) {
 			return true // the name is from before the scope was built in, and means something else
 		}
+		if scope == oauth.ScopeRevoke && !isRevoker(v, s, client) {
+			return true
+		}
 		if ofUser {
 			holder := policy.ForUser(v, tenant, client, user)
 			return holder.CheckScope(scope) != nil || !grants.AdmitsUser(v, client, user)
@@ -334,13 +347,14 @@ func (f *Authenticator) resolveCaller(
 	}
 
 	isPrivileged := slices.ContainsFunc(strings.Fields(s.Scope), func(scope string) bool {
-		return scope == oauth.ScopeAdmin || scope == oauth.ScopeCluster || v.IsReadScope(s.Tenant, scope)
+		return scope == oauth.ScopeAdmin || scope == oauth.ScopeCluster || v.IsReadScope(s.Tenant, scope) ||
+			scope == oauth.ScopeRevoke && isRevoker(v, s, client)
 	})
 	s.Scope = strings.Join(tokenScopes, " ")
 	caller := &Caller{
 		Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user,
-		reads: slices.Contains(tokenScopes, oauth.ScopeRead), isInDryRun: f.IsInDryRun,
-		isPrivileged: isPrivileged, presented: presented, scopes: scopes,
+		reads: slices.Contains(tokenScopes, oauth.ScopeRead), revokes: slices.Contains(tokenScopes, oauth.ScopeRevoke),
+		isInDryRun: f.IsInDryRun, isPrivileged: isPrivileged, presented: presented, scopes: scopes,
 	}
 	if s.Principal == verify.PrincipalClient {
 		caller.name = client.GetName()
@@ -352,6 +366,12 @@ func (f *Authenticator) resolveCaller(
 		return nil, err
 	}
 	return caller, nil
+}
+
+// isRevoker reports whether keyraft:revoke counts in the token s of a client. No role gives it, so that token must be the client's own.
+func isRevoker(v *state.View, s *tokens.Subject, client *state.Client) bool {
+	isOwn := s.Principal == verify.PrincipalClient && s.Subject == s.ClientID
+	return isOwn && client.GetWasGivenRevoking() && v.IsRevokeScope(s.Tenant, oauth.ScopeRevoke)
 }
 
 // findRegistrant sets Registrant for a client's own token. It fails if she could no longer register the client.

@@ -38,6 +38,7 @@ type endpoint struct {
 	apiScope     bool          // the scope oauth.ScopeAPIs is sufficient
 	anyScope     bool          // any of managementScopes is sufficient
 	backupToken  bool          // a backup-only token is sufficient
+	revokers     bool          // the scope oauth.ScopeRevoke is sufficient, and so is a token that only revokes
 	onlyReads    bool          // it changes nothing although it is no GET, so readers may call it
 	revokes      bool          // see httpapi.Route.Revokes
 	serve        func(r *request) error
@@ -85,6 +86,9 @@ func (a *api) acceptedScopes(e *endpoint) []string {
 	admitsReaders := e.method == "GET" && !e.backupToken || e.onlyReads || a.DryRuns.IsInFork
 	if e.apiScope {
 		return access.Scopes(admitsReaders, oauth.ScopeAPIs)
+	}
+	if e.revokers && !a.DryRuns.IsInFork {
+		return access.Scopes(admitsReaders, oauth.ScopeRevoke)
 	}
 	return access.Scopes(admitsReaders)
 }

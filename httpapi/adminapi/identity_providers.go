@@ -50,6 +50,11 @@ type providerBody struct {
 	LocalLogout    bool           `json:"local_logout,omitempty" store:"LocalLogout"`
 	KeepAccounts   bool           `json:"keep_accounts,omitempty" store:"-"` // write-only
 
+	ForwardParameters []string `json:"forward_parameters,omitempty" store:"ForwardParameters"`
+	SecondFactorACR   []string `json:"second_factor_acr,omitempty" store:"SecondFactorAcr"`
+	SecondFactorAMR   []string `json:"second_factor_amr,omitempty" store:"SecondFactorAmr"`
+	KeepSubjects      bool     `json:"keep_subjects,omitempty" store:"KeepSubjects"`
+
 	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty" store:"BoundClaims"`
 
 	servertls.Settings `store:"-"`
@@ -171,6 +176,9 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 		return err
 	}
 	if err := federation.CheckWhoGetsAccounts(old, p); err != nil {
+		return err
+	}
+	if err := federation.CheckKeepsSubjects(r.view, p); err != nil {
 		return err
 	}
 	if err := a.Federation.SetTLS(r.view, old, p, in.Settings, in.Signals.AddsAddress(old.GetSignals())); err != nil {

@@ -51,6 +51,9 @@ func (a *api) addAccountsOf(r *request, n *resolvedTarget, t *tokens.Target, nam
 func (r *request) isSameServer(p *state.IdentityProvider, issuer string) bool {
 	shares := func(i *state.TrustedIssuer) bool { return r.view.ShareSubjects(r.tenant, i.RecordName(), issuer) }
 	m := r.view.KeyManagerBehind(p)
+	if state.IsProviderOwner(issuer) {
+		return r.view.MayKeepSubject(r.tenant, p.SubjectOwner(), issuer, false)
+	}
 	return slices.ContainsFunc(r.view.IssuersBehind(p), shares) || m != nil && r.view.ShareSubjects(r.tenant, m.GetIssuer(), issuer)
 }
 

@@ -28,12 +28,12 @@ const (
 func (a *api) revocationEndpoints() []endpoint {
 	return []endpoint{
 		{
-			method: "POST", path: "/admin/v1/revocations", tenanted: true, idempotent: true, revokes: true,
+			method: "POST", path: "/admin/v1/revocations", tenanted: true, idempotent: true, revokes: true, revokers: true,
 			query: []string{"wait", "timeout", "force"}, serve: a.handleRevoke,
 			timeout: 2*a.WriteTimeout + signOutTimeout + maxReceiptTimeout + 2*time.Second,
 		},
 		{
-			method: "GET", path: "/admin/v1/receipt", tenanted: true,
+			method: "GET", path: "/admin/v1/receipt", tenanted: true, revokers: true,
 			query: []string{"timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleReceipt,
 		},
 		{method: "POST", path: "/admin/v1/explain", tenanted: true, onlyReads: true, apiScope: true, serve: a.handleExplain},
@@ -72,6 +72,11 @@ func (a *api) handleRevoke(r *request) error {
 	force, err := r.boolParam("force")
 	if err != nil {
 		return err
+	}
+	if r.caller.IsRevoker() {
+		if force, err = a.narrowToPerson(r, target); err != nil {
+			return err
+		}
 	}
 
 	start := time.Now()

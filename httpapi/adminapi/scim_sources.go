@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/scim"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/storetag"
@@ -149,11 +150,14 @@ func checkSCIMSource(r *request, name string, in *scimSourceBody) error {
 
 	providers := r.view.IdentityProviders(r.tenant)
 	isNamed := func(p *state.IdentityProvider) bool { return p.GetName() == in.IdentityProvider }
+	keepsSubjects := func(p *state.IdentityProvider) bool { return isNamed(p) && p.GetKeepSubjects() }
 	switch {
 	case in.IdentityProvider == "" && len(providers) > 0:
 		r.warnings = []string{"this source names no identity_provider, so it does not end the accounts that logins at a provider create"}
 	case in.IdentityProvider != "" && in.IdentityProvider != old.GetIdentityProvider() && !slices.ContainsFunc(providers, isNamed):
 		return invalidField("identity_provider", "the tenant has no identity provider of this name; create it first")
+	case in.JoinBy == state.JoinByUserName && slices.ContainsFunc(providers, keepsSubjects):
+		return invalidField("join_by", federation.JoinByAdvice)
 	}
 	return checkTexts(name, "", in.Description)
 }

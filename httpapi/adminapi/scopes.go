@@ -33,8 +33,9 @@ type scopeBody struct {
 	API          string              `json:"api,omitempty" store:"Api"`
 
 	// These are set during validation.
-	apiOwner     string
-	givesReading bool
+	apiOwner      string
+	givesReading  bool
+	givesRevoking bool
 }
 
 var scopeFields = storetag.MustMap[scopeBody, state.Scope](clients.ConvertClaimRules)
@@ -65,6 +66,7 @@ func scopeCollection() *collection[scopeBody] {
 		check: checkScope,
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
 			scope := scopeFields.ToRecord(&in.Body, &state.Scope{Tenant: tenant, Name: in.Name, GivesReading: in.Body.givesReading})
+			scope.GivesRevoking = in.Body.givesRevoking
 			return &command.PutScope{Expect: expect, Scope: scope, ApiOwner: in.Body.apiOwner}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
@@ -83,6 +85,7 @@ func checkScope(r *request, name string, in *scopeBody) error {
 
 	old := r.view.Scope(r.tenant, name)
 	in.givesReading = r.view.IsReadScope(r.tenant, name)
+	in.givesRevoking = r.view.IsRevokeScope(r.tenant, name)
 	if !r.caller.IsAdmin() {
 		in.API = cmp.Or(in.API, old.GetApi())
 		in.apiOwner = r.caller.AsOwner()

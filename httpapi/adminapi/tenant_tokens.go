@@ -24,12 +24,13 @@ type tenantTokenLine struct {
 	ExpiresAt  int64  `json:"expires_at,omitempty"` // omitted if the token never expires
 	BackupOnly bool   `json:"backup_only,omitempty"`
 	ReadOnly   bool   `json:"read_only,omitempty"`
+	RevokeOnly bool   `json:"revoke_only,omitempty"`
 }
 
 func tenantTokenOf(t *state.AdminToken) tenantTokenLine {
 	return tenantTokenLine{
 		ID: t.GetId(), Name: t.GetName(), CreatedAt: toSeconds(t.GetCreatedAt()), ExpiresAt: toSeconds(t.GetExpiresAt()),
-		BackupOnly: t.GetBackupOnly(), ReadOnly: t.GetReadOnly(),
+		BackupOnly: t.GetBackupOnly(), ReadOnly: t.GetReadOnly(), RevokeOnly: t.GetRevokeOnly(),
 	}
 }
 
@@ -54,6 +55,7 @@ func (a *api) createTenantToken(r *request) error {
 		TTL        json.RawMessage `json:"ttl"` // if omitted, the token never expires
 		BackupOnly bool            `json:"backup_only"`
 		ReadOnly   bool            `json:"read_only"`
+		RevokeOnly bool            `json:"revoke_only"`
 	}
 	if err := r.decodeOptional(&in); err != nil {
 		return err
@@ -79,6 +81,9 @@ func (a *api) createTenantToken(r *request) error {
 	if in.BackupOnly && in.ReadOnly {
 		return invalidField("read_only", "a backup holds secrets, which a read-only token never gets; create a token for each purpose")
 	}
+	if in.RevokeOnly && (in.BackupOnly || in.ReadOnly) {
+		return invalidField("revoke_only", "such a token can do nothing else; create a token for each purpose")
+	}
 
 	token, err := a.deriveSecret(r.ctx, r.view, "admin token of "+tenant)
 	if err != nil {
@@ -87,7 +92,7 @@ func (a *api) createTenantToken(r *request) error {
 	now := a.Now()
 	row := &state.AdminToken{
 		Id: hex.EncodeToString(token.hash[:6]), Tenant: tenant, Name: in.Name, CreatedAt: now.UnixMilli(),
-		BackupOnly: in.BackupOnly, ReadOnly: in.ReadOnly,
+		BackupOnly: in.BackupOnly, ReadOnly: in.ReadOnly, RevokeOnly: in.RevokeOnly,
 	}
 	if ttl > 0 {
 		row.ExpiresAt = now.Add(ttl).UnixMilli()

@@ -59,5 +59,9 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 		links = append(links, credential)
 	}
 
-	return a.Factors.ImportUser(r.ctx, r.view, r.tenant, &in.Profile, from.ID, from.TOTPSecret, links...)
+	id, err := federation.ChooseImportedID(r.view, r.tenant, from.ID, from.Links)
+	if err != nil {
+		return nil, err
+	}
+	return a.Factors.ImportUser(r.ctx, r.view, r.tenant, &in.Profile, id, from.TOTPSecret, links...)
 }

@@ -70,6 +70,9 @@ func (h *decoupledHandler) handleDevice(c *fasthttp.RequestCtx, v *state.View) e
 		return err
 	}
 	page := oauth.EndpointURL(d.Issuer, pending.DevicePath)
+	if d.Provider != "" { // the code is looked up only after a login, which must begin there
+		page += "/" + d.Provider
+	}
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, &deviceResponse{
 		DeviceCode: d.DeviceCode, UserCode: d.UserCode, Verification: page, VerificationAll: page + "?user_code=" + url.QueryEscape(d.UserCode),
 		ExpiresIn: d.ExpiresIn, Interval: d.Interval,

@@ -82,6 +82,9 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 		if first != nil {
 			return x.showLoginStep(r, first, errKey)
 		}
+		if p := authorize.DirectProvider(x.view, r); p != nil && errKey == "" {
+			return x.visitProvider(r, p)
+		}
 		if x.mayNegotiate(r, login, errKey) {
 			return x.toNegotiate(r)
 		}
@@ -122,8 +125,12 @@ func (x *pageRequest) finishFlow(r *state.AuthorizationRequest, login authorize.
 	return x.respondToClient(answer)
 }
 
-// renderLogin shows the login page.
+// renderLogin shows the login page. A client that names its provider gets an error instead.
 func (x *pageRequest) renderLogin(r *state.AuthorizationRequest, errKey string) error {
+	if authorize.NamesProvider(x.view, r) {
+		return flowError(r, refusalInPlaceOfLogin(errKey))
+	}
+
 	browser := x.browserID()
 	flow, err := x.p.Engine.SealFlow(x.view, r, browser)
 	if err != nil {
@@ -308,6 +315,9 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 	if err := x.checkProofHolds(user, r.GetProvider()); err != nil {
 		return err
 	}
+	if needed && authorize.IsSilent(r) {
+		return flowError(r, oauth.InteractionRequired.With("a second factor is needed"))
+	}
 	if needed || identity.MustChange(user, amr) {
 		x.p.Engine.RecordFirstFactor(x.view, r, user, amr)
 		return x.redirectOrResume(r)
@@ -323,7 +333,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		Pending: r.GetPending(), Factors: r.GetFactors(), Remember: r.GetRemember(),
 		BySAML: x.view.IdentityProviderByID(x.tenant, r.GetProvider()).GetKind() == federation.KindSAML,
 	}
-	if r.GetVouched() && !slices.Contains(amr, identity.AMRFactors) { // with a local second factor, the auth time is now
+	if r.GetVouched() && !slices.Contains(amr, amrCode) && !slices.Contains(amr, amrPasskey) { // or else the auth time is now
 		how.Earlier = true
 		how.AuthTime = r.GetProvedAt()
 	}
@@ -333,6 +343,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		return err
 	}
 	authorize.MarkAuthenticated(r, s)
+	authorize.KeepOwnLogin(x.view, r, s)
 	return x.advanceFlow(r, authorize.CurrentLogin{Session: s, User: user})
 }
 
@@ -450,6 +461,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 		return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
 	}
 
+	login = login.SeenBy(x.view, r)
 	step, err := p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err

@@ -20,7 +20,9 @@ func (p *pages) handleRequests(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.showNextStep(p.Engine.BeginApproval(x.view, x.tenant, authorize.PageRequests), login, "")
+	r := p.Engine.BeginApproval(x.view, x.tenant, authorize.PageRequests)
+	authorize.SetProviderHint(x.view, r, x.form.Get("identity_provider"))
+	return x.showNextStep(r, login, "")
 }
 
 // renderRequests shows the user's pending CIBA requests. Each approval form carries its request in encrypted

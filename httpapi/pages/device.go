@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/valyala/fasthttp"
@@ -13,7 +14,7 @@ import (
 
 // devicePage is the template data for the device flow's user code form. Wrong is the previous attempt's
 // error, if any: "code" (malformed code), "unknown" (no such code) or "many" (too many attempts).
-type devicePage struct{ Action, Code, Wrong string }
+type devicePage struct{ Action, Code, Wrong, Provider string }
 
 // deviceForm handles GET /device. It shows the user code form, prefilled from verification_uri_complete. The
 // code is not looked up until the user has signed in.
@@ -24,7 +25,13 @@ func (x *pageRequest) deviceForm(typed, errKey string) error {
 		typed = pending.FormatUserCode(code)
 	}
 	page := &devicePage{Action: x.tenantPath(pending.DevicePath), Code: truncateString(typed, 64), Wrong: errKey}
-	return x.renderPage(fasthttp.StatusOK, "device", "", page)
+	page.Provider = x.findProvider(cmp.Or(httpapi.PathParam(x.RequestCtx, "provider"), x.form.Get("identity_provider"))).GetName()
+
+	to := ""
+	if len(x.view.IdentityProviders(x.tenant)) > 0 { // the device's client may name one
+		to = anyOrigin
+	}
+	return x.renderPage(fasthttp.StatusOK, "device", to, page)
 }
 
 // handleDevice handles POST /device, which carries a user code or the user's decision on a device request.
@@ -43,6 +50,7 @@ func (p *pages) handleDevice(x *pageRequest) error {
 	}
 	r := p.Engine.BeginApproval(x.view, x.tenant, authorize.PageDevice)
 	r.UserCode = code
+	authorize.SetProviderHint(x.view, r, x.form.Get("identity_provider"))
 	return x.showNextStep(r, login, "")
 }
 

@@ -102,6 +102,7 @@ func (x *pageRequest) beginProviderLogin(r *state.AuthorizationRequest, provider
 	redirect, err := x.p.Federation.BeginLogin(x.ctx, x.view, x.tenant, provider, flow, federation.LoginOptions{
 		Client: r.GetClientId(), Hint: r.GetLoginHint(), MaxAge: r.GetMaxAge(), Choose: slices.Contains(r.GetPrompt(), "select_account"),
 		Fresh: slices.Contains(r.GetPrompt(), "login") || r.GetMaxAge() == 0 || pageLimitsAge, IsRepeated: isRepeated,
+		Hints: authorize.HintsFor(x.view, r, x.findProvider(provider)),
 	})
 	if errors.Is(err, oauth.TemporarilyUnavailable) {
 		x.noteRefusal(err)
@@ -111,6 +112,11 @@ func (x *pageRequest) beginProviderLogin(r *state.AuthorizationRequest, provider
 		return err
 	}
 	return x.redirectToProvider(redirect)
+}
+
+// findProvider returns the provider with a name that may come from anybody, or nil.
+func (x *pageRequest) findProvider(name string) *state.IdentityProvider {
+	return x.view.IdentityProvider(x.tenant, truncateString(name, 256))
 }
 
 // redirectToProvider stores the state of an external login in a cookie and sends the browser to the provider.
@@ -143,6 +149,14 @@ func (p *pages) consumeSAML(x *pageRequest) error {
 // external identity provider. The arguments a and err are the result of the login there. id identifies the
 // login's state, which is now deleted.
 func (x *pageRequest) finishExternalLogin(id string, a *federation.ExternalLogin, err error) error {
+	if err = x.resumeExternalLogin(id, a, err); err == nil {
+		return nil
+	}
+	return x.settleProviderError(x.p.Federation.FlowOf(x.view, x.tenant, x.readState(id), id), err)
+}
+
+func (x *pageRequest) resumeExternalLogin(id string, a *federation.ExternalLogin, err error) error {
+	outcome := err
 	denied, repeats := errors.Is(err, federation.ErrDenied), errors.Is(err, federation.ErrRepeat)
 	isDown := errors.Is(err, oauth.TemporarilyUnavailable) && a != nil && a.Link == ""
 	if err != nil && !denied && !repeats && !isDown {
@@ -169,6 +183,9 @@ func (x *pageRequest) finishExternalLogin(id string, a *federation.ExternalLogin
 	}
 	if repeats {
 		return x.beginProviderLogin(r, a.Provider.GetName(), a.Flow, true)
+	}
+	if denied && authorize.NamesProvider(x.view, r) {
+		return outcome
 	}
 	if denied {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.denied")
@@ -212,23 +229,25 @@ func (x *pageRequest) finishExternalLogin(id string, a *federation.ExternalLogin
 	if a.AuthTime == 0 && !x.p.Engine.AcceptsAuthTime(x.view, r, 0, false) {
 		x.p.Federation.ReportMissingAuthTime(a)
 	}
-	return x.acceptExternalLogin(r, user, identity.AMRExternal, a.AuthTime, a.Fresh)
+	strength := a.Strength()
+	r.Factors = strength.Factors
+	return x.acceptExternalLogin(r, user, strength.AMR, a.AuthTime, a.Fresh)
 }
 
 // acceptExternalLogin continues authorization request r after another server authenticated the user. If that
-// login is too old for r, the user must sign in again. method is the login's amr value. `at` is the login
+// login is too old for r, the user must sign in again. amr has the login's methods. `at` is the login
 // time in Unix seconds, or 0 if unknown. fresh means that the user logged in after r started.
-func (x *pageRequest) acceptExternalLogin(r *state.AuthorizationRequest, user *state.User, method string, at int64, fresh bool) error {
+func (x *pageRequest) acceptExternalLogin(r *state.AuthorizationRequest, user *state.User, amr []string, at int64, fresh bool) error {
 	if !x.p.Engine.AcceptsAuthTime(x.view, r, at, fresh) {
 		errKey := "outside.stale"
-		if method == identity.AMRWindows {
+		if slices.Contains(amr, identity.AMRWindows) {
 			errKey = "login.recent"
 		}
 		return x.showNextStep(r, authorize.CurrentLogin{}, errKey)
 	}
 	r.Vouched = true
 	r.ProvedAt = at
-	return x.continueLogin(r, user, []string{method})
+	return x.continueLogin(r, user, amr)
 }
 
 // samlMetadata handles GET /saml/metadata, which returns the tenant's SAML metadata.

@@ -77,6 +77,9 @@ func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, login *partial
 // offerSetUp shows the page for setting up an authenticator or passkey. It requires a recent login, so that
 // nobody can add a factor in an unattended browser.
 func (x *pageRequest) offerSetUp(r *state.AuthorizationRequest, login *partialLogin, errKey string) error {
+	if isLeft, err := x.leaveFactorToProvider(r, login); isLeft {
+		return err
+	}
 	if !login.isRecent {
 		if r.GetMaxAge() < 0 || r.GetMaxAge() > authorize.FirstFactorLifetime { // max_age is also sent to external providers
 			r.MaxAge = authorize.FirstFactorLifetime
@@ -115,18 +118,19 @@ func (x *pageRequest) showSetUp(r *state.AuthorizationRequest, user *state.User,
 type partialLogin struct {
 	user     *state.User
 	amr      []string // the methods used so far
+	provider string   // the ID of the one at which she has signed in, or ""
 	basis    *command.Login
 	isRecent bool // recent enough to enrol a factor
 }
 
 // loginOfFlow returns the login of the user who has passed the first factor in r.
 func (x *pageRequest) loginOfFlow(r *state.AuthorizationRequest, user *state.User) *partialLogin {
-	return &partialLogin{user, r.GetAmr(), authorize.DescribeFirstFactor(r), x.p.Engine.IsFirstFactorRecent(x.view, r)}
+	return &partialLogin{user, r.GetAmr(), r.GetProvider(), authorize.DescribeFirstFactor(r), x.p.Engine.IsFirstFactorRecent(x.view, r)}
 }
 
 // loginOfSession returns the login of a session that must step up.
 func (x *pageRequest) loginOfSession(l authorize.CurrentLogin) *partialLogin {
-	return &partialLogin{l.User, l.Session.GetAmr(), l.Describe(), x.p.Engine.IsLoginRecent(x.view, l.Session)}
+	return &partialLogin{l.User, l.Session.GetAmr(), l.Session.GetIdentityProvider(), l.Describe(), x.p.Engine.IsLoginRecent(x.view, l.Session)}
 }
 
 // asUserOf returns the context in which the user of l changes her own account.

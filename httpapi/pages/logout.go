@@ -2,6 +2,7 @@ package pages
 
 import (
 	"bytes"
+	"cmp"
 	"net/url"
 
 	"github.com/valyala/fasthttp"
@@ -50,7 +51,14 @@ func (p *pages) handleLogout(x *pageRequest) error {
 			Ticket: x.form.Get(portalTicket), Stay: x.tenantPath(AccountPath),
 		})
 	}
-	return x.signOut(s, logoutPlan{returnURL: params.returnURL, linkOnly: params.linkOnly})
+	plan := logoutPlan{returnURL: params.returnURL, linkOnly: params.linkOnly}
+	if client := x.view.Client(x.tenant, params.client); client.GetIdentityProvider() != "" {
+		plan.isDirect = !x.isInFrame() && (!confirmed || params.returnURL != "") // the question's form may lead nowhere else
+		if s == nil && params.hinted && !fromBackend {
+			plan.atProvider = x.sessionAtProvider(client)
+		}
+	}
+	return x.signOut(s, plan)
 }
 
 // isServerPost reports whether a logout request comes from a client's server rather than a browser: it is a
@@ -92,6 +100,9 @@ type logoutPlan struct {
 	backIfConfirmed string // replaces back if all SAML applications confirm; optional
 	by              string // entity ID of the SAML party that started the logout
 	linkOnly        bool   // offer back as a link instead of redirecting
+
+	isDirect   bool           // the client names its provider, so the browser goes on without a page if it can
+	atProvider *state.Session // see sessionAtProvider
 }
 
 // signOut ends the session s, if not nil, and notifies its applications and its external identity provider. A
@@ -128,10 +139,13 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 		e.returnURL = "" // the return from an external provider would redirect
 	}
 
-	provider, err := x.beginProviderLogout(s, e)
+	provider, err := x.beginProviderLogout(cmp.Or(s, e.atProvider), e)
 	switch {
 	case err != nil:
 		return err
+	case provider != nil && provider.Form == nil && e.isDirect && len(m.Frames)+len(m.LogoutMessages) == 0:
+		x.redirectTo(provider.URL)
+		return nil
 	case provider != nil:
 		// Use a link: with a redirect, the form's CSP would have to allow all the provider's own redirects.
 		m.Back = provider.URL
@@ -220,6 +234,7 @@ func (x *pageRequest) renderLoggedOut(m *loggedOutPage) error {
 type logoutParams struct {
 	returnURL string // post_logout_redirect_uri with the state added, or ""
 	session   string // the session ID in a verified id_token_hint, or ""
+	client    string // its ID, or ""
 	hinted    bool   // id_token_hint matches the session
 	approved  bool   // an administrator has approved the client
 	// linkOnly means that the request does not identify its client, so Keyraft must not redirect to back
@@ -255,7 +270,8 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 	if uri == "" {
 		client := x.view.Client(x.tenant, clientID)
 		x.loggedOutFor = clientID
-		return logoutParams{hinted: hinted, session: session, hidesSession: hinted && session == "" && client.GetIdTokenOmitSid()}, nil
+		hidesSession := hinted && session == "" && client.GetIdTokenOmitSid()
+		return logoutParams{client: clientID, hinted: hinted, session: session, hidesSession: hidesSession}, nil
 	}
 
 	linkOnly := hint != "" && clientID == ""
@@ -280,7 +296,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 		u.RawQuery = q.Encode()
 		uri = u.String()
 	}
-	return logoutParams{returnURL: uri, hinted: hinted, approved: client.IsApproved(), linkOnly: linkOnly}, nil
+	return logoutParams{returnURL: uri, client: clientID, hinted: hinted, approved: client.IsApproved(), linkOnly: linkOnly}, nil
 }
 
 // findSessionClient returns the ID of a client that the user signed in to in the session s, and that has

@@ -114,7 +114,7 @@ func (x *pageRequest) negotiate(r *state.AuthorizationRequest) error {
 
 	authorize.ForgetFirstFactor(r)
 	r.Provider = login.Realm
-	return x.acceptExternalLogin(r, login.User, identity.AMRWindows, login.AuthTime, false)
+	return x.acceptExternalLogin(r, login.User, []string{identity.AMRWindows}, login.AuthTime, false)
 }
 
 var errUserDisabled = errors.New("the user is disabled")

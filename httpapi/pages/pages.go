@@ -35,6 +35,7 @@ import (
 	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
@@ -120,6 +121,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		route("POST", CheckSessionPath, state.Linearizable, p.handleSessionCheck),
 		route("GET", pending.DevicePath, state.Local, p.deviceForm),
 		route("GET", "/oauth2"+pending.DevicePath, state.Local, p.deviceForm),
+		route("GET", pending.DevicePath+"/{provider}", state.Local, p.deviceForm),
 		route("POST", pending.DevicePath, state.Linearizable, p.handleDevice),
 		route("GET", pending.RequestsPath, state.Linearizable, p.handleRequests),
 		route("POST", pending.RequestsPath, state.Linearizable, p.handleDecision),
@@ -290,7 +292,9 @@ func (x *pageRequest) handleError(err error) error {
 	if errors.Is(err, command.Stale) {
 		err = identity.ErrUserChanged
 	}
-	x.noteRefusal(err)
+	if !errors.Is(refusals.NotesOf(x.ctx).Err, federation.ErrUnknown) { // that says more than the application may know
+		x.noteRefusal(err)
+	}
 	switch {
 	case errors.As(err, &failure) && failure.Request != nil && failure.Request.GetWaiting() == "":
 		x.noteClient(failure.Request)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -32,6 +31,7 @@ type onwardPage struct{ URL string }
 // nextStep is Engine.Next for a session whose provider is asked first, if that is due. It empties login if that no longer counts.
 // The error is errResponded if the browser must fetch an offline token before it goes on.
 func (x *pageRequest) nextStep(r *state.AuthorizationRequest, login *authorize.CurrentLogin) (authorize.Step, error) {
+	*login = login.SeenBy(x.view, r)
 	if login.Session.GetIdentityProvider() == "" || outage.IsActive(x.ctx) { // the provider's next token could not be stored
 		return x.p.Engine.Next(x.view, r, *login)
 	}
@@ -98,15 +98,7 @@ func (x *pageRequest) askToSignIn(r *state.AuthorizationRequest, errKey string) 
 		!slices.ContainsFunc(x.p.Federation.OfferedProviders(x.view, x.tenant, r.GetClientId()), isOffered) {
 		return x.renderLogin(r, errKey)
 	}
-
-	if r.GetPage() != "" {
-		r.LoginHint = "" // it is her name here, which the provider does not know
-	}
-	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
-	if err != nil {
-		return err
-	}
-	return x.beginProviderLogin(r, p.GetName(), flow, false)
+	return x.visitProvider(r, p)
 }
 
 // mayRenew reports whether the login a may go on with an earlier session. A password would leave that with its provider's login,
@@ -143,8 +135,10 @@ func (x *pageRequest) fetchOfflineToken(r *state.AuthorizationRequest, asked str
 		return err
 	}
 
-	opts.Client = r.GetClientId()
 	p := x.view.IdentityProviderByID(x.tenant, session.GetIdentityProvider())
+	opts.Client = r.GetClientId()
+	opts.Hints = authorize.HintsFor(x.view, r, p) // the token must be for the same organisation
+	opts.Prompt = nil
 	redirect, err := x.p.Federation.BeginLogin(x.ctx, x.view, x.tenant, p.GetName(), flow, *opts)
 	if err == nil {
 		err = x.redirectToProvider(redirect)
@@ -155,11 +149,7 @@ func (x *pageRequest) fetchOfflineToken(r *state.AuthorizationRequest, asked str
 	if err != nil || r.GetWaiting() == "" {
 		return responded(err)
 	}
-
-	// The forms of an approval may not lead to another site, not even by a redirect.
-	x.Response.Header.Del(fasthttp.HeaderLocation)
-	x.Response.Header.Set("Refresh", "0; url="+redirect.URL)
-	return responded(x.renderPage(fasthttp.StatusOK, "onward", "", &onwardPage{redirect.URL}))
+	return responded(x.renderOnward(redirect.URL))
 }
 
 // finishOfflineLogin goes on with r after the visit that fetchOfflineToken has begun, whatever has come of it.
@@ -169,7 +159,7 @@ func (x *pageRequest) finishOfflineLogin(r *state.AuthorizationRequest, a *feder
 		return err
 	}
 
-	if !isDown && login.Session.GetProviderLogin() == r.GetOfflineFor() {
+	if login = login.SeenBy(x.view, r); !isDown && login.Session.GetProviderLogin() == r.GetOfflineFor() {
 		if err := x.p.Federation.AdmitOffline(x.ctx, x.view, a, login.User.GetId(), r.GetOfflineFor()); err != nil {
 			return err
 		}

@@ -79,6 +79,11 @@ func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalL
 		return l.linkAndUpdate(ctx, user, a)
 	case !provision:
 		return nil, ErrUnknown
+	case p.GetKeepSubjects():
+		if err := l.keepSubject(v, p, person); err != nil {
+			return nil, err
+		}
+		return l.provision(ctx, v, p, person)
 	}
 
 	// The ID that follows from her key is taken if its account has moved to another one.
@@ -87,12 +92,10 @@ func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalL
 		return nil, err
 	}
 	if former != nil {
-		if person.Link, err = newLink(p, a.externalID, state.LinkHistory{}); err != nil {
+		random := seal.GenerateKey()
+		if err := setAccountID(p, person, seal.EncodeRandom(random[:16])); err != nil {
 			return nil, err
 		}
-		random := seal.GenerateKey()
-		person.Account = seal.EncodeRandom(random[:16])
-		person.Link.Tenant, person.Link.User = p.GetTenant(), person.Account
 	}
 	return l.provision(ctx, v, p, person)
 }
@@ -382,6 +385,9 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	out := &identity.ExternalUser{Tenant: p.GetTenant(), Store: p.GetId(), ID: a.externalID, Claims: map[string]json.RawMessage{}}
 	out.IsDeveloper = p.GetMakeDevelopers()
 	out.IsPartner = p.GetMakePartners()
+	if p.GetKeepSubjects() {
+		out.SubjectOwner = p.SubjectOwner()
+	}
 
 	members := map[string]*string{
 		"email": &out.Email, "name": &out.Name, "given_name": &out.GivenName, "family_name": &out.FamilyName,

@@ -113,12 +113,12 @@ func (l *Broker) nowSeconds(v *state.View) int64 { return max(l.cfg.Now().Unix()
 // OfferedProviders returns the identity providers to show on a client's login page. client is "" for
 // Keyraft's own pages.
 func (l *Broker) OfferedProviders(v *state.View, tenant, client string) []*state.IdentityProvider {
-	return slices.DeleteFunc(v.IdentityProviders(tenant), func(p *state.IdentityProvider) bool { return !isOffered(v, p, client) })
+	return slices.DeleteFunc(v.IdentityProviders(tenant), func(p *state.IdentityProvider) bool { return !IsOffered(v, p, client) })
 }
 
-// isOffered reports whether a login page has p's button. Keyraft's own pages have it if one of p's clients sends its users there,
+// IsOffered reports whether a login page has p's button. Keyraft's own pages have it if one of p's clients sends its users there,
 // since a device's client is known only after the login.
-func isOffered(v *state.View, p *state.IdentityProvider, client string) bool {
+func IsOffered(v *state.View, p *state.IdentityProvider, client string) bool {
 	usesOwnPages := func(id string) bool {
 		grants := v.Client(p.GetTenant(), id).GetGrantTypes()
 		return id == oauth.PortalClient ||
@@ -147,6 +147,8 @@ type LoginOptions struct {
 	IsRepeated bool
 	// IsOffline makes it the second authorization of somebody who is signed in; see Logins.NeedsOfflineLogin.
 	IsOffline bool
+
+	Hints
 }
 
 // loginState is the encrypted state that a browser carries during a login or logout at a provider.
@@ -158,6 +160,7 @@ type loginState struct {
 	Verifier string `json:"v,omitempty"` // PKCE (RFC 7636)
 	Flow     string `json:"f"`           // the flow to resume afterwards, sealed separately
 	Link     string `json:"l,omitempty"` // see LoginOptions.Link
+	Direct   bool   `json:"d,omitempty"` // see Hints.IsDirect
 	Offline  bool   `json:"a,omitempty"` // offline_access was added to the provider's scope
 	Ends     int64  `json:"e"`
 	Epoch    uint64 `json:"o,omitempty"` // at the start; a restore gives Head and Index another meaning
@@ -174,12 +177,12 @@ const loginStateLabel = "login at a provider"
 // offered or is unavailable.
 func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider, flow string, opts LoginOptions) (*Redirect, error) {
 	p := v.IdentityProvider(tenant, provider)
-	if p == nil || !isOffered(v, p, opts.Client) {
+	if p == nil || !IsOffered(v, p, opts.Client) {
 		return nil, oauth.InvalidRequest.With("this provider is not available for this login; choose another way to sign in").ShownAs("refusal.provider_not_offered")
 	}
 	k := &loginState{
 		Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout,
-		Epoch: v.Epoch(), Head: v.Head(), Index: v.Index(),
+		Epoch: v.Epoch(), Head: v.Head(), Index: v.Index(), Direct: opts.IsDirect,
 	}
 	begin := l.beginOIDCLogin
 	if p.GetKind() == KindSAML {
@@ -255,6 +258,8 @@ type ExternalLogin struct {
 
 	externalID string // permanent ID: Subject, or the value of subject_claim
 	claims     map[string]json.RawMessage
+	class      string         // the AuthnContextClassRef of a SAML login
+	isDirect   bool           // see Hints.IsDirect
 	verified   bool           // the provider has verified the email claim
 	issued     *tokenResponse // of an OpenID provider
 	issuedAt   int64          // from when the login counts, in Unix seconds by the provider's clock
@@ -272,7 +277,7 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 		return nil, err
 	}
 
-	a := &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link, Subject: textOf(claims["sub"]), claims: claims}
+	a := &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link, Subject: textOf(claims["sub"]), claims: claims, isDirect: k.Direct}
 	a.externalID = a.Subject
 	a.verified = hasVerifiedEmail(p, claims)
 	if claim := p.GetSubjectClaim(); claim != "" {

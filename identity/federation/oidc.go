@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -142,12 +143,17 @@ func (l *Broker) beginOIDCLogin(
 	if opts.Link == "" && !opts.IsRepeated {
 		k.Offline = l.askForRefreshToken(ctx, p, d, u, opts.IsOffline)
 	}
+	*u = withHints(*u, p, opts)
 	return &Redirect{URL: u.String()}, nil
 }
 
 // promptOf returns the prompt parameter to send to a provider, or "".
 func promptOf(p *state.IdentityProvider, opts LoginOptions) string {
 	switch {
+	case opts.isSilent():
+		return "none"
+	case opts.IsDirect && len(opts.Prompt) > 0 && p.GetIssuer() != googleIssuer:
+		return strings.Join(opts.Prompt, " ")
 	case opts.Fresh && p.GetIssuer() != googleIssuer:
 		return "login"
 	case opts.Fresh || opts.Choose:
@@ -186,8 +192,8 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	switch {
 	case k.Offline && a.mayRefuseScope():
 		return &ExternalLogin{Provider: p, Flow: k.Flow}, ErrRepeat
-	case a.Error == string(oauth.AccessDenied) || a.Error == string(oauth.LoginRequired):
-		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, ErrDenied
+	case slices.Contains(refusalsAboutUser, oauth.Code(a.Error)):
+		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, deniedError(oauth.Code(a.Error), a.Description)
 	case a.Error == string(oauth.TemporarilyUnavailable) || a.Error == string(oauth.ServerError):
 		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, l.unavailableError(p, fmt.Errorf("it answers %q", a.Error))
 	case a.Error != "" || a.Code == "":

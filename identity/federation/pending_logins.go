@@ -97,6 +97,9 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	}
 
 	slices.Sort(person.Roles)
+	if v.Counters().Level >= 3 { // each login has its own
+		person.Claims = nil
+	}
 	said, err := json.Marshal(person)
 	if err != nil {
 		return nil, err
@@ -133,13 +136,30 @@ func (l *Broker) checkNotOutdated(ctx context.Context, v *state.View, a *Externa
 		switch {
 		case err != nil:
 			return err
-		case v.HaveLoginsEnded(user, a.Pending.GetHead()), slices.ContainsFunc(known, saysOtherwise):
+		case v.HaveLoginsEnded(user, a.Pending.GetHead()):
 			return errLoginState
-		case state.WasWrittenBetween(user.GetGeneration(), a.began, v.Index()) && l.cfg.Users.WouldChange(ctx, v, person, user):
-			return errLoginState
+		case slices.ContainsFunc(known, saysOtherwise):
+			return ErrOutdated
+		case state.WasWrittenBetween(user.GetGeneration(), a.began, v.Index()) && l.wouldUndo(ctx, v, a, user):
+			return ErrOutdated
 		}
 	}
 	return nil
+}
+
+// wouldUndo reports whether a login would change the user's record. The mapped claims of a direct one do not count, since two tabs may
+// well ask for two organisations.
+func (l *Broker) wouldUndo(ctx context.Context, v *state.View, a *ExternalLogin, user *state.User) bool {
+	person := l.mapUser(a)
+	for name := range person.Claims {
+		if !a.isDirect || v.Counters().Level < 3 {
+			break
+		}
+		if person.Claims[name] = identity.AttributeJSON(user, name); person.Claims[name] == nil {
+			person.Claims[name] = json.RawMessage("null")
+		}
+	}
+	return l.cfg.Users.WouldChange(ctx, v, person, user)
 }
 
 // checkUnchanged refuses a login if the user's record was written after it began.

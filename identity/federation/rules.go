@@ -47,6 +47,9 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 	if err := servertls.CheckKeyID("private_key_id", p.GetPrivateKeyId()); err != nil {
 		return err
 	}
+	if err := checkHintSettings(p); err != nil {
+		return err
+	}
 
 	if p.GetKind() == KindSAML {
 		switch {

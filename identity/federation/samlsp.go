@@ -69,7 +69,8 @@ func (l *Broker) beginSAMLLogin(
 
 	r := &saml.AuthnRequest{
 		ID: k.ID, Issuer: oauth.EndpointURL(issuer, saml.MetadataPath), Consumer: oauth.EndpointURL(issuer, ConsumerPath),
-		Now: l.nowSeconds(v), Force: opts.Fresh || opts.MaxAge >= 0,
+		Now: l.nowSeconds(v), Force: (opts.Fresh || opts.MaxAge >= 0) && !opts.isSilent(), Passive: opts.isSilent(),
+		Classes: opts.classesFor(p),
 	}
 	if at, ok := saml.FindEndpoint(e.IDP.SSO, saml.BindingRedirect); ok {
 		r.Destination = at.Location
@@ -86,6 +87,12 @@ func (l *Broker) beginSAMLLogin(
 	return &Redirect{URL: at.Location, Form: postFields("SAMLRequest", data, k.ID)}, err
 }
 
+// samlRefusals has the OAuth errors for the status codes that are about the user (SAML Core §3.2.2.2).
+var samlRefusals = map[string]oauth.Code{
+	saml.StatusNoPassive: oauth.LoginRequired, saml.StatusNoAuthnContext: oauth.UnmetAuthenticationRequirements,
+	"AuthnFailed": oauth.AccessDenied, "RequestDenied": oauth.AccessDenied,
+}
+
 // FinishSAMLLogin verifies a provider's SAML response, marks its assertion as used and returns the login. value is
 // the browser's encrypted login state; relay is the RelayState.
 func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, value, relay, response string) (*ExternalLogin, error) {
@@ -99,6 +106,9 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	}
 
 	a, err := l.open(ctx, v, p, k, response)
+	if status, isRefusal := errors.AsType[saml.StatusError](err); isRefusal && k.Direct && samlRefusals[status.Name()] != "" {
+		return &ExternalLogin{Provider: p, Flow: k.Flow}, deniedError(samlRefusals[status.Name()], "")
+	}
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
@@ -131,6 +141,7 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
 	}
 	out.Session = a.Login.Session
+	out.class = a.Login.Class
 	out.Name = a.Subject.Format
 	if a.Subject.Value == "" {
 		out.Subject = out.externalID

@@ -4,6 +4,7 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/beevik/etree"
 )
@@ -88,9 +89,22 @@ func checkResponse(root *etree.Element) error {
 		if inner := code; inner != nil && findChild(inner, nsProtocol, "StatusCode") != nil {
 			value = attr(findChild(inner, nsProtocol, "StatusCode"), "Value")
 		}
-		return fmt.Errorf("the identity provider answers with the status %.100q", value)
+		return StatusError(value)
 	}
 	return nil
+}
+
+// StatusError is the innermost status code of a response that reports no success. Nothing has verified it.
+type StatusError string
+
+// Error names the status.
+func (e StatusError) Error() string {
+	return fmt.Sprintf("the identity provider answers with the status %.100q", string(e))
+}
+
+// Name returns the status without the prefix of SAML, such as StatusNoPassive.
+func (e StatusError) Name() string {
+	return strings.TrimPrefix(string(e), "urn:oasis:names:tc:SAML:2.0:status:")
 }
 
 // Opened is the verified content of a Message.

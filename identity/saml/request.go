@@ -159,7 +159,8 @@ func (r *Request) Open(keys []crypto.PublicKey) (*Request, error) {
 type AuthnRequest struct {
 	ID, Issuer, Destination, Consumer string
 	Now                               int64
-	Force                             bool
+	Force, Passive                    bool
+	Classes                           []string // of which the login must have one; empty: any
 }
 
 func (r *AuthnRequest) toElement() *etree.Element {
@@ -169,7 +170,16 @@ func (r *AuthnRequest) toElement() *etree.Element {
 	if r.Force {
 		e.CreateAttr("ForceAuthn", "true")
 	}
+	if r.Passive {
+		e.CreateAttr("IsPassive", "true")
+	}
 	addElement(e, "samlp:NameIDPolicy", "", "AllowCreate", "true")
+	if len(r.Classes) > 0 {
+		context := addElement(e, "samlp:RequestedAuthnContext", "", "Comparison", "exact")
+		for _, class := range r.Classes {
+			addElement(context, "saml:AuthnContextClassRef", class)
+		}
+	}
 	return e
 }
 

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -310,7 +311,9 @@ func (r *Request) checkVersion(generation uint64) error {
 	return nil
 }
 
-func (r *Request) locationOf(k *Kind, id string) string { return r.BaseURL + k.Endpoint + "/" + id }
+func (r *Request) locationOf(k *Kind, id string) string {
+	return r.BaseURL + k.Endpoint + "/" + url.PathEscape(id)
+}
 
 // addMeta adds the attributes that the server sets. Times are Unix milliseconds.
 func (r *Request) addMeta(k *Kind, doc Object, id string, created, updated int64, generation uint64) Object {

@@ -118,8 +118,10 @@ func (s userStore) create(ctx context.Context, doc Object) (string, error) {
 	}
 	if account != nil {
 		delete(doc, "password") // Okta sends a random one with every new user
+	} else if account, err = s.newAccount(doc); err != nil {
+		return "", err
 	}
-	u, err := s.write(ctx, cmp.Or(account, &state.User{Tenant: s.Source.GetTenant()}), doc)
+	u, err := s.write(ctx, account, doc)
 	return u.GetId(), err
 }
 
@@ -158,7 +160,7 @@ func (s userStore) remove(ctx context.Context, id string) error {
 	return s.cfg.Users.Delete(ctx, s.View, s.Source.GetTenant(), id, 0)
 }
 
-// write gives the account old, which has no ID if it is new, the attributes in doc.
+// write gives the account old, which has no generation if it is new, the attributes in doc.
 func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*state.User, error) {
 	before, err := documentOf(old)
 	if err != nil {
@@ -241,6 +243,10 @@ func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
 		return errAdopted
 	case keyDecidesOwner && changesKey && !s.Source.GetAdoptExisting():
 		return errLinked
+	case changesKey && old.GetSubjectOwner() != "" && len(subjects) == 0 && deactivates:
+		assign(doc, "externalId", before["externalId"])
+	case changesKey && old.GetSubjectOwner() != "" && len(subjects) == 0: // another person would sign in with her sub
+		return errKeptSubject
 	}
 	return nil
 }
@@ -261,7 +267,7 @@ func (s userStore) describe(old *state.User, doc Object) (*state.ScimUser, error
 	name := textOf(doc["userName"])
 	u := &state.ScimUser{
 		Source: s.Source.GetName(), UserName: name, Key: identity.SCIMKey(name), ExternalId: textOf(doc["externalId"]), Document: document,
-		Adopted:  old.GetScim().GetAdopted() || old.GetId() != "" && old.GetScim() == nil,
+		Adopted:  old.GetScim().GetAdopted() || old.GetGeneration() != 0 && old.GetScim() == nil,
 		Provider: old.GetScim().GetProvider(),
 	}
 	for _, email := range listOf(doc["emails"]) {

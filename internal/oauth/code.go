@@ -84,3 +84,6 @@ func (c Code) httpStatus() int {
 		return http.StatusBadRequest
 	}
 }
+
+// UnmetAuthenticationRequirements says that no login could meet the requested acr (OpenID Connect Unmet Authentication Requirements).
+const UnmetAuthenticationRequirements Code = "unmet_authentication_requirements"

@@ -64,3 +64,8 @@ const (
 	ClientAssertionJWT    = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer" // RFC 7523 §2.2
 	ClientAssertionSPIFFE = "urn:ietf:params:oauth:client-assertion-type:jwt-spiffe" // draft-ietf-oauth-spiffe-client-auth
 )
+
+// SignsInHere reports whether the grant checks a user's own credentials at the token endpoint.
+func (g GrantType) SignsInHere() bool {
+	return g == GrantPassword || g == GrantKerberos || g == GrantNTLM
+}

@@ -17,6 +17,10 @@ const ScopeAdmin = "keyraft:admin"
 // ScopeRead is the scope of access tokens that see what an administrator of their tenant sees, and change nothing.
 const ScopeRead = "keyraft:read"
 
+// ScopeRevoke is the scope of a client's own access tokens that may end the tokens and logins of people, and nothing else. It is built
+// in from feature level 3 on, so state.View.IsRevokeScope knows it, and IsBuiltInScope and IsAdminScope do not.
+const ScopeRevoke = "keyraft:revoke"
+
 // ScopeApplications is the scope of access tokens that may manage applications and their
 // keys in the developer portal's API.
 const ScopeApplications = "keyraft:applications"

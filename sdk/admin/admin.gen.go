@@ -855,7 +855,10 @@ type Agent struct {
 
 	// IDTokenSignedResponseAlg Defaults to RS256
 	IDTokenSignedResponseAlg string `json:"id_token_signed_response_alg,omitzero"`
-	InitiateLoginURI         string `json:"initiate_login_uri,omitzero"`
+
+	// IdentityProvider The only identity provider at which the client's users sign in. It is asked at every authorization, and no login page is shown. Needs feature level 3
+	IdentityProvider string `json:"identity_provider,omitzero"`
+	InitiateLoginURI string `json:"initiate_login_uri,omitzero"`
 
 	// Introspection Which tokens the client can introspect. `own` (default) covers tokens issued to it or with its client_id in aud. `audience` adds tokens for its resources. `any` covers all tokens of the tenant
 	Introspection                  string `json:"introspection,omitzero"`
@@ -1116,7 +1119,10 @@ type AgentRequest struct {
 
 	// IDTokenSignedResponseAlg Defaults to RS256
 	IDTokenSignedResponseAlg string `json:"id_token_signed_response_alg,omitzero"`
-	InitiateLoginURI         string `json:"initiate_login_uri,omitzero"`
+
+	// IdentityProvider The only identity provider at which the client's users sign in. It is asked at every authorization, and no login page is shown. Needs feature level 3
+	IdentityProvider string `json:"identity_provider,omitzero"`
+	InitiateLoginURI string `json:"initiate_login_uri,omitzero"`
 
 	// Introspection Which tokens the client can introspect. `own` (default) covers tokens issued to it or with its client_id in aud. `audience` adds tokens for its resources. `any` covers all tokens of the tenant
 	Introspection                  string `json:"introspection,omitzero"`
@@ -1652,7 +1658,10 @@ type Client struct {
 
 	// IDTokenSignedResponseAlg Defaults to RS256
 	IDTokenSignedResponseAlg string `json:"id_token_signed_response_alg,omitzero"`
-	InitiateLoginURI         string `json:"initiate_login_uri,omitzero"`
+
+	// IdentityProvider The only identity provider at which the client's users sign in. It is asked at every authorization, and no login page is shown. Needs feature level 3
+	IdentityProvider string `json:"identity_provider,omitzero"`
+	InitiateLoginURI string `json:"initiate_login_uri,omitzero"`
 
 	// Introspection Which tokens the client can introspect. `own` (default) covers tokens issued to it or with its client_id in aud. `audience` adds tokens for its resources. `any` covers all tokens of the tenant
 	Introspection                  string `json:"introspection,omitzero"`
@@ -1910,7 +1919,10 @@ type ClientRegistration struct {
 
 	// IDTokenSignedResponseAlg Defaults to RS256
 	IDTokenSignedResponseAlg string `json:"id_token_signed_response_alg,omitzero"`
-	InitiateLoginURI         string `json:"initiate_login_uri,omitzero"`
+
+	// IdentityProvider The only identity provider at which the client's users sign in. It is asked at every authorization, and no login page is shown. Needs feature level 3
+	IdentityProvider string `json:"identity_provider,omitzero"`
+	InitiateLoginURI string `json:"initiate_login_uri,omitzero"`
 
 	// Introspection Which tokens the client can introspect. `own` (default) covers tokens issued to it or with its client_id in aud. `audience` adds tokens for its resources. `any` covers all tokens of the tenant
 	Introspection                  string `json:"introspection,omitzero"`
@@ -2195,7 +2207,10 @@ type ClientWithSecret struct {
 
 	// IDTokenSignedResponseAlg Defaults to RS256
 	IDTokenSignedResponseAlg string `json:"id_token_signed_response_alg,omitzero"`
-	InitiateLoginURI         string `json:"initiate_login_uri,omitzero"`
+
+	// IdentityProvider The only identity provider at which the client's users sign in. It is asked at every authorization, and no login page is shown. Needs feature level 3
+	IdentityProvider string `json:"identity_provider,omitzero"`
+	InitiateLoginURI string `json:"initiate_login_uri,omitzero"`
 
 	// Introspection Which tokens the client can introspect. `own` (default) covers tokens issued to it or with its client_id in aud. `audience` adds tokens for its resources. `any` covers all tokens of the tenant
 	Introspection                  string `json:"introspection,omitzero"`
@@ -3040,8 +3055,14 @@ type IdentityProvider struct {
 	// Enabled If false, users cannot sign in with this provider
 	Enabled bool `json:"enabled"`
 
+	// ForwardParameters Parameters of an authorization request that an OpenID provider gets too, such as `org`. Needs feature level 3
+	ForwardParameters []string `json:"forward_parameters,omitzero"`
+
 	// Issuer The exact issuer of the provider's ID tokens, or its entity ID for SAML
 	Issuer string `json:"issuer,omitzero"`
+
+	// KeepSubjects A new account gets its subject at the provider as its ID, and so as the `sub` of its tokens. Needs feature level 3
+	KeepSubjects *bool `json:"keep_subjects,omitzero"`
 
 	// Kind Defaults to oidc
 	Kind string `json:"kind,omitzero"`
@@ -3092,6 +3113,12 @@ type IdentityProvider struct {
 
 	// Scope Defaults to `openid profile email`
 	Scope string `json:"scope,omitzero"`
+
+	// SecondFactorAcr A login with one of these values of `acr` (SAML: AuthnContextClassRef) has passed a second factor. The provider is asked for them when one is needed. Needs feature level 3
+	SecondFactorAcr []string `json:"second_factor_acr,omitzero"`
+
+	// SecondFactorAmr A login whose `amr` has one of these values has passed a second factor. Needs feature level 3
+	SecondFactorAmr []string `json:"second_factor_amr,omitzero"`
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
@@ -3164,11 +3191,17 @@ type IdentityProviderMembers struct {
 	// Enabled If false, users cannot sign in with this provider
 	Enabled *bool `json:"enabled,omitzero"`
 
+	// ForwardParameters Parameters of an authorization request that an OpenID provider gets too, such as `org`. Needs feature level 3
+	ForwardParameters []string `json:"forward_parameters,omitzero"`
+
 	// Issuer The exact issuer of the provider's ID tokens, or its entity ID for SAML
 	Issuer string `json:"issuer,omitzero"`
 
 	// KeepAccounts When issuer, kind or subject_claim changes, says that everybody keeps her subject, and so her account
 	KeepAccounts *bool `json:"keep_accounts,omitzero"`
+
+	// KeepSubjects A new account gets its subject at the provider as its ID, and so as the `sub` of its tokens. Needs feature level 3
+	KeepSubjects *bool `json:"keep_subjects,omitzero"`
 
 	// Kind Defaults to oidc
 	Kind string `json:"kind,omitzero"`
@@ -3219,6 +3252,12 @@ type IdentityProviderMembers struct {
 
 	// Scope Defaults to `openid profile email`
 	Scope string `json:"scope,omitzero"`
+
+	// SecondFactorAcr A login with one of these values of `acr` (SAML: AuthnContextClassRef) has passed a second factor. The provider is asked for them when one is needed. Needs feature level 3
+	SecondFactorAcr []string `json:"second_factor_acr,omitzero"`
+
+	// SecondFactorAmr A login whose `amr` has one of these values has passed a second factor. Needs feature level 3
+	SecondFactorAmr []string `json:"second_factor_amr,omitzero"`
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
@@ -6061,6 +6100,9 @@ type TenantToken struct {
 
 	// ReadOnly The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing
 	ReadOnly *bool `json:"read_only,omitzero"`
+
+	// RevokeOnly The token may only revoke people by `subject` and read receipts. Needs feature level 3
+	RevokeOnly *bool `json:"revoke_only,omitzero"`
 }
 
 // TenantTokenList defines model for TenantTokenList.
@@ -6081,8 +6123,11 @@ type TenantTokenMade struct {
 	Name      string `json:"name"`
 
 	// ReadOnly The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing
-	ReadOnly *bool  `json:"read_only,omitzero"`
-	Token    string `json:"token"`
+	ReadOnly *bool `json:"read_only,omitzero"`
+
+	// RevokeOnly The token may only revoke people by `subject` and read receipts. Needs feature level 3
+	RevokeOnly *bool  `json:"revoke_only,omitzero"`
+	Token      string `json:"token"`
 }
 
 // TenantTokenRequest defines model for TenantTokenRequest.
@@ -6095,6 +6140,9 @@ type TenantTokenRequest struct {
 
 	// ReadOnly The token sees what an administrator sees and may make dry runs, but gets no secret and changes nothing
 	ReadOnly *bool `json:"read_only,omitzero"`
+
+	// RevokeOnly The token may only revoke people by `subject` and read receipts. Needs feature level 3
+	RevokeOnly *bool `json:"revoke_only,omitzero"`
 
 	// TTL Seconds, or a Go duration such as `"10m"`
 	TTL Duration `json:"ttl,omitzero"`
@@ -6656,7 +6704,7 @@ type UserProfile struct {
 
 	// Imported What a user brings from another server. Accepted only on creation
 	Imported struct {
-		// ID The ID that the user keeps as sub. It must be a UUID in lower case
+		// ID The ID that the user keeps as sub. It must be a UUID in lower case, or the subject of one of her links at a provider with `keep_subjects`, which is then the default
 		ID string `json:"id,omitzero"`
 
 		// Links Accounts at identity providers of the tenant that the user can sign in with

@@ -51,6 +51,8 @@ const (
 	Backup
 	// Survey lets readers see what administrators see. It allows no changes.
 	Survey
+	// Revoke allows ending the tokens and logins of subjects, and nothing else.
+	Revoke
 )
 
 // RecentLogin is how long after a login a user may make sensitive changes, in seconds.
@@ -163,7 +165,16 @@ func (p Principal) checkCommand(ctx context.Context, c command.Command, view fun
 			return errPower
 		}
 	}
+	if change.effects&Withdraw != 0 && p.Power&Revoke != 0 && p.Power&administrators == 0 && !revokesSubject(c) {
+		return errPower
+	}
 	return p.checkEffects(change.effects, change.tenant)
+}
+
+// revokesSubject reports whether c is part of the revocation of a subject, which includes the markers of its names at other issuers.
+func revokesSubject(c command.Command) bool {
+	r, isRevocation := c.(*command.Revoke)
+	return isRevocation && (r.GetTargetKind() == "subject" || r.GetTargetKind() == state.MarkerKind)
 }
 
 // CheckEffects returns an error unless the caller in ctx may make the given kinds of change cluster-wide. Use

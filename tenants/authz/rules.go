@@ -60,7 +60,7 @@ const (
 var rules = map[Effect]rule{
 	Upkeep:          {power: everybody},
 	Step:            {power: Protocol | developers},
-	Withdraw:        {power: Protocol | Notify | developers},
+	Withdraw:        {power: Protocol | Notify | Revoke | developers},
 	Describe:        {power: Protocol | administrators},
 	GuardedAPIs:     {power: administrators}, // and their owners; see checkAPIDeveloper
 	OwnApplications: {power: developers},

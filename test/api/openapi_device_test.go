@@ -35,6 +35,8 @@ func (h *openAPISuite) checkDeviceAndCIBA() {
 	b.page("GET", "/device", "", 200)
 	b.page("GET", "/device?user_code=a&user_code=b", "", 400)
 	b.page("GET", "/oauth2/device?user_code="+deviceResponse.Field("user_code"), "", 200)
+	b.page("GET", "/device/corp", "", 200)
+	b.page("GET", "/device/corp?user_code=a&user_code=b", "", 400)
 	b.page("GET", "/oauth2/device?user_code=a&user_code=b", "", 400)
 	b.page("GET", "/requests?a=1&a=2", "", 400)
 	b.page("GET", "/requests", "", 200)

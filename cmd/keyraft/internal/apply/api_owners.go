@@ -27,7 +27,7 @@ func (c *cluster) nameOwner(ctx context.Context, tenant, owner string) (string, 
 		return "", nil
 	}
 	var user struct{ Username string }
-	err := c.get(ctx, tenantPrefix(tenant)+"/admin/v1/users/"+encodeName(owner), &user)
+	err := c.get(ctx, tenantPrefix(tenant)+"/admin/v1/users/"+userSegment(owner), &user)
 	if user.Username != "" && !isUser(user.Username) { // the server would take it for a client or a group
 		return "", nil
 	}
@@ -92,7 +92,7 @@ func (p *Plan) checkHandover(ctx context.Context, s *Step) error {
 	}
 
 	var byID struct{ ID string }
-	if err = p.cluster.get(ctx, tenantPrefix(s.tenant)+"/admin/v1/users/"+encodeName(named), &byID); byID.ID != named {
+	if err = p.cluster.get(ctx, tenantPrefix(s.tenant)+"/admin/v1/users/"+userSegment(named), &byID); byID.ID != named {
 		p.problems.add(s.doc.locate(""), "owner: %s belongs to %s, and %s is somebody else; "+
 			"if that is right, write her ID, or add --take-over", s.target, formatValue(present), formatValue(named))
 	}
@@ -215,4 +215,12 @@ func (s *Step) listEarlierAPIs(steps map[identity]*Step) (apis []*Step) {
 		}
 	}
 	return apis
+}
+
+// userSegment returns as a path segment what may be a user's ID. A name that cannot be one is encoded, and finds nobody.
+func userSegment(text string) string {
+	if strings.ContainsAny(text, `/\%`) || strings.Trim(text, ".") == "" {
+		return encodeName(text)
+	}
+	return url.PathEscape(text)
 }

@@ -119,9 +119,19 @@ var kinds = []*kind{
 		},
 	},
 	{
+		name: "IdentityProvider", noun: "identity provider", path: "/admin/v1/identity-providers", schema: "IdentityProviderMembers", key: "name",
+		references:   []reference{mappedRoles},
+		storedSecret: func(response object) string { return secretIf(response["confidential"] == true, "client_secret") },
+		addresses:    []string{"issuer", "signals.poll_url", "signals.issuer", "ca_certificates"},
+		textMember:   "bound_claims",
+	},
+	{
 		name: kindClient, noun: "client", path: "/admin/v1/clients", schema: "ClientRegistration", key: "client_id",
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
-		references: []reference{{"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup}},
+		references: []reference{
+			{"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup},
+			{"identity_provider", "IdentityProvider"},
+		},
 	},
 	{
 		name: kindAgent, noun: "agent", path: "/admin/v1/agents", schema: "AgentRequest", key: "client_id",
@@ -132,6 +142,7 @@ var kinds = []*kind{
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
 		references: []reference{
 			{"owner", kindUser}, {"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup},
+			{"identity_provider", "IdentityProvider"},
 		},
 	},
 	{
@@ -149,13 +160,6 @@ var kinds = []*kind{
 		name: kindRealm, noun: "Kerberos realm", path: "/admin/v1/kerberos-realms", schema: "KerberosRealmMembers", key: "name",
 		references:   []reference{{"user_store", "UserStore"}, {"trusted_realms", kindRealm}, mappedRoles},
 		storedSecret: func(response object) string { return secretIf(!isEmpty(response["services"]), "keytab") },
-	},
-	{
-		name: "IdentityProvider", noun: "identity provider", path: "/admin/v1/identity-providers", schema: "IdentityProviderMembers", key: "name",
-		references:   []reference{mappedRoles},
-		storedSecret: func(response object) string { return secretIf(response["confidential"] == true, "client_secret") },
-		addresses:    []string{"issuer", "signals.poll_url", "signals.issuer", "ca_certificates"},
-		textMember:   "bound_claims",
 	},
 	{
 		name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers",

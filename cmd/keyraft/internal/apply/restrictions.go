@@ -8,7 +8,7 @@ import (
 
 // adminOnlyLimits lists the members with which an administrator limits a client that somebody else describes.
 var adminOnlyLimits = strings.Fields(`only_roles resources access_token_lifetime user_access_token_lifetime id_token_lifetime
-	refresh_token_lifetime refresh_token_idle_lifetime offline_token_lifetime offline_token_idle_lifetime`)
+	refresh_token_lifetime refresh_token_idle_lifetime offline_token_lifetime offline_token_idle_lifetime identity_provider`)
 
 // userSources lists the kinds from which users come without anybody creating them.
 var userSources = []string{"UserStore", "IdentityProvider", kindRealm}

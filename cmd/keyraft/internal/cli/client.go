@@ -33,7 +33,7 @@ type clientFlags struct {
 	scopes                                   []string
 	grants, redirects, resources, set        []string
 	idTokenClaims, onlyRoles, roles, groups  []string
-	profile                                  string
+	profile, identityProvider                string
 	enabled, tokenReuse                      bool
 	secret                                   secretFlags
 }
@@ -51,6 +51,7 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.tokenTyp, "token-typ", "", "typ header of its JWTs: at+jwt, or JWT for an API that accepts nothing else; such an API must check aud (access_token_typ)")
 	fl.BoolVar(&f.tokenReuse, "token-reuse", false, "answer repeated client credentials requests with the same token for half of its life (token_reuse)")
 	fl.StringSliceVar(&f.onlyRoles, "only-role", nil, "users need one of these roles; if empty, all users are allowed (only_roles)")
+	fl.StringVar(&f.identityProvider, "identity-provider", "", "send its users straight to this provider, at every login (identity_provider)")
 	fl.StringVar(&f.defaultAudience, "default-audience", "", "aud of its access tokens if a request names none (default_audience)")
 	fl.StringSliceVar(&f.idTokenClaims, "id-token-claim", nil, "user claims to add to ID tokens, such as email or groups (id_token_claims)")
 	fl.StringVar(&f.introspection, "introspection", "", "tokens that it may introspect: own, audience (also those for its resources) or any (introspection)")
@@ -86,7 +87,7 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		{"token-alg", "access_token_signed_response_alg", f.tokenAlg}, {"grant", "grant_types", f.grants},
 		{"token-typ", "access_token_typ", f.tokenTyp}, {"default-audience", "default_audience", f.defaultAudience},
 		{"id-token-claim", "id_token_claims", f.idTokenClaims}, {"only-role", "only_roles", f.onlyRoles},
-		{"token-reuse", "token_reuse", f.tokenReuse},
+		{"token-reuse", "token_reuse", f.tokenReuse}, {"identity-provider", "identity_provider", f.identityProvider},
 		{"role", "roles", f.roles}, {"group", "groups", f.groups}, {"token-profile", "access_token_profile", f.profile},
 		{"redirect-uri", "redirect_uris", f.redirects}, {"resource", "resources", f.resources}, {"enabled", "enabled", f.enabled},
 	})

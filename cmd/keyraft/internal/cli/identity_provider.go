@@ -27,6 +27,9 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			{"assertion-audience", "assertion_audience", "aud of the assertions that the private key signs: issuer or token_endpoint", false},
 			{"signing-alg", "signing_alg", "algorithm of the provider's RSA keys that name none; defaults to RS256", false},
 			{"only-client", "clients", "clients whose login page offers the provider; defaults to all", true},
+			{"forward-parameter", "forward_parameters", "parameters of an application's request that the provider gets too, such as org", true},
+			{"second-factor-acr", "second_factor_acr", "values of the provider's acr that count as a second factor", true},
+			{"second-factor-amr", "second_factor_amr", "values in the provider's amr that count as a second factor, such as mfa", true},
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
 			{"username-claim", "username_claim", "claim that provides the local user name", false},
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},
@@ -38,11 +41,12 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ENABLED", "enabled", nil}, {"ISSUER", "issuer", nil},
 			{"PROVISION", "provision", nil},
 		},
-		warning: "Its users can no longer sign in, and lose their sessions, tokens and agents. Their applications without a group are suspended. They keep their accounts if you undelete the provider, but not if you create it anew.",
+		warning: "Its users can no longer sign in, and lose their sessions, tokens and agents. Their applications without a group are suspended. They keep their accounts if you undelete the provider, but not if you create it anew. Nobody can sign in to a client that names it.",
 		flags: func(cmd *cobra.Command) {
 			f := cmd.Flags()
 			f.Int("order", 0, "position on the login page (order)")
 			f.Bool("provision", false, "create an account at a user's first login (provision)")
+			f.Bool("keep-subjects", false, "give each new account its subject at the provider as its id and sub (keep_subjects)")
 			f.Bool("link-email", false, "link to the account named after the email address, if both sides have verified it (link_email)")
 			f.Bool("trust-email", false, "treat the provider's email addresses as verified (trust_email)")
 			f.Bool("make-developers", false, "give the role developer to each account that a login creates (make_developers)")
@@ -82,7 +86,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			return setTypedFields(cmd, members, map[string]string{
 				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email",
 				"trust-auth-time": "trust_auth_time", "make-developers": "make_developers", "keep-accounts": "keep_accounts", "enabled": "enabled",
-				"make-partners": "make_partners", "roles-by-name": "roles_by_name", "local-logout": "local_logout",
+				"make-partners": "make_partners", "roles-by-name": "roles_by_name", "local-logout": "local_logout", "keep-subjects": "keep_subjects",
 				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping", "recheck-disables": "recheck_disables",
 			})
 		},

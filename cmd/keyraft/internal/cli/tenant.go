@@ -305,12 +305,12 @@ func (t adminTokens) buildCommand(c console, dial dialer) *cobra.Command {
 
 func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 	var name, ttl string
-	var backupOnly, readOnly bool
+	var backupOnly, readOnly, revokeOnly bool
 	cmd := &cobra.Command{
 		Use: strings.Join(append([]string{"create"}, t.tenantArg...), " "), Short: "Create an admin token; it is shown only once",
 		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.tenantArg...),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body := admin.TenantTokenRequest{Name: name}
+			body := admin.TenantTokenRequest{Name: name, RevokeOnly: optional(revokeOnly)}
 			if backupOnly {
 				body.BackupOnly = &backupOnly
 			}
@@ -332,6 +332,7 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 	cmd.Flags().StringVar(&name, "name", "", "name that describes the token's purpose (name)")
 	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime, such as 720h; by default the token never expires (ttl)")
 	cmd.Flags().BoolVar(&readOnly, "read-only", false, "let the token read and make dry runs, but get no secret (read_only)")
+	cmd.Flags().BoolVar(&revokeOnly, "revoke-only", false, "let the token revoke people and read receipts, and do nothing else (revoke_only)")
 	if t.tenantArg == nil {
 		cmd.Flags().BoolVar(&backupOnly, "backup-only", false, "let the token take backups and do nothing else (backup_only)")
 	}
@@ -341,7 +342,7 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 func (t adminTokens) list(dial dialer, example string) *cobra.Command {
 	columns := []column{
 		{"ID", "id", nil}, {"NAME", "name", nil}, {"CREATED", "created_at", formatUnixTime}, {"EXPIRES", "expires_at", formatUnixTime},
-		{"READ ONLY", "read_only", nil},
+		{"READ ONLY", "read_only", nil}, {"REVOKE ONLY", "revoke_only", nil},
 	}
 	if t.tenantArg == nil {
 		columns = append(columns, column{"BACKUP ONLY", "backup_only", nil})

@@ -209,6 +209,7 @@ const One = ({ id }: { id: string }) => {
         [t('clients.grants'), c.grant_types?.map((g) => g.split(':').pop()).join(', ')],
         [t('clients.scope'), c.scope],
         [t('clients.redirects'), c.redirect_uris?.join(', ')],
+        [t('clients.provider'), c.identity_provider && <Ref of="providers" value={c.identity_provider} />],
         [t('clients.only_roles'), refs('roles', c.only_roles)],
         [t('subs.application'), application ? <Ref of="applications" value={application.id} name={application.name} /> : owner],
         [t('common.created'), moment(t, c.client_id_issued_at)],
@@ -313,6 +314,7 @@ const settingsOf = (c: Client) => ({
   allowed_origins: c.allowed_origins ?? [],
   scope: c.scope ?? '',
   only_roles: c.only_roles ?? [],
+  identity_provider: c.identity_provider ?? '',
   default_audience: c.default_audience ?? '',
   access_token_typ: (c.access_token_typ ?? '') as Typ,
   id_token_claims: (c.id_token_claims ?? []).join(' '),
@@ -336,6 +338,7 @@ const patch = (v: ReturnType<typeof settingsOf>) => ({
   id_token_claims: words(v.id_token_claims),
   access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null,
   only_roles: v.only_roles,
+  identity_provider: v.identity_provider || null,
   token_reuse: v.token_reuse,
   default_scopes: words(v.default_scopes),
   offline_token_lifetime: v.offline_token_lifetime ? numberOf(v.offline_token_lifetime) : null,
@@ -379,6 +382,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
           <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} {...form.flag('token_reuse')} />
         )}
         <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
+        <Picker of="providers" label={t('clients.provider')} description={t('clients.provider_help')} {...form.pick('identity_provider')} />
         <ListPicker
           of="roles"
           label={t('clients.only_roles')}

@@ -1,4 +1,4 @@
-import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
+import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
@@ -113,6 +113,10 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     assertion_audience: now.assertion_audience ?? '',
     token_endpoint_auth_method: now.token_endpoint_auth_method ?? '',
     local_logout: now.local_logout ?? false,
+    forward_parameters: now.forward_parameters ?? [],
+    second_factor_acr: now.second_factor_acr ?? [],
+    second_factor_amr: now.second_factor_amr ?? [],
+    keep_subjects: now.keep_subjects ?? false,
     signing_alg: now.signing_alg ?? '',
     provision: now.provision ?? false,
     make_developers: now.make_developers ?? false,
@@ -144,6 +148,10 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     link_email: v.link_email,
     trust_auth_time: v.trust_auth_time,
     local_logout: v.local_logout,
+    forward_parameters: saml ? [] : v.forward_parameters,
+    second_factor_acr: v.second_factor_acr,
+    second_factor_amr: v.second_factor_amr,
+    keep_subjects: v.keep_subjects,
     role_mapping: v.role_mapping,
     roles_by_name: v.roles_by_name,
     bound_claims: boundOf(v.bound_claims, now.bound_claims) as typeof now.bound_claims,
@@ -243,6 +251,9 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
               {...form.text('metadata')}
             />
           )}
+          {!saml && <TagsInput label={t('providers.forward_parameters')} {...form.pick('forward_parameters')} />}
+          <TagsInput label={t('providers.second_factor_acr')} {...form.pick('second_factor_acr')} />
+          <TagsInput label={t('providers.second_factor_amr')} {...form.pick('second_factor_amr')} />
           <Checkbox label={t('providers.local_logout')} {...form.flag('local_logout')} />
           {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
         </Stack>
@@ -265,6 +276,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
           <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
           <Checkbox label={t('providers.make_developers')} disabled={!v.provision} {...form.flag('make_developers')} />
           <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
+          <Checkbox label={t('providers.keep_subjects')} {...form.flag('keep_subjects')} />
           <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
           <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
           {exists && (v.issuer !== now.issuer || v.subject_claim !== form.base.subject_claim) && (

@@ -19,8 +19,10 @@ const list = (id: string | undefined, query: { cursor?: string }, signal: AbortS
   id
     ? call('get', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, query, signal })
     : call('get', '/admin/v1/admin-tokens', { query, signal })
-const make = (id: string | undefined, body: { name: string; ttl?: number; backup_only?: boolean; read_only?: boolean }) =>
-  id ? call('post', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, body }) : call('post', '/admin/v1/admin-tokens', { body })
+const make = (
+  id: string | undefined,
+  body: { name: string; ttl?: number; backup_only?: boolean; read_only?: boolean; revoke_only?: boolean },
+) => (id ? call('post', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, body }) : call('post', '/admin/v1/admin-tokens', { body }))
 const remove = (id: string | undefined, token: string) =>
   id
     ? call('delete', '/admin/v1/tenants/{id}/admin-tokens/{token}', { path: { id, token } })
@@ -57,6 +59,7 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
               <>
                 {x.name || x.id}
                 {x.read_only && <Small>{t('tokens.read_only')}</Small>}
+                {x.revoke_only && <Small>{t('tokens.revoke_only')}</Small>}
                 {x.backup_only && <Small>{t('tokens.backup_only')}</Small>}
               </>
             ),
@@ -120,7 +123,7 @@ const ByAccount = () => {
 
 const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; done: (token: string) => void }) => {
   const t = useText()
-  const form = useForm({ name: '', days: '365', backup_only: false, read_only: false })
+  const form = useForm({ name: '', days: '365', backup_only: false, read_only: false, revoke_only: false })
   const v = form.values
   const create = useAct(
     () =>
@@ -129,6 +132,7 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
         ttl: Number(v.days) * 86_400 || undefined,
         backup_only: v.backup_only || undefined,
         read_only: v.read_only || undefined,
+        revoke_only: v.revoke_only || undefined,
       }),
     lists,
     (x) => {
@@ -149,6 +153,7 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
           {...form.text('days')}
         />
         <Switch label={t('tokens.read_only')} {...form.flag('read_only')} />
+        <Switch label={t('tokens.revoke_only')} {...form.flag('revoke_only')} />
         {!tenant && <Switch label={t('tokens.backup_only')} {...form.flag('backup_only')} />}
         <Submit label={t('common.create')} />
       </Form>

@@ -91,6 +91,7 @@ export const firstSteps = {
   'expiring.smtp_ca': 'CA des Mailservers',
   'expiring.none': 'In den nächsten 30 Tagen muss nichts erneuert werden.',
   'expiring.in': 'in {time}',
+  'tokens.revoke_only': 'Darf nur Personen widerrufen',
   'tokens.backup_only': 'Darf nur Backups erstellen',
   'tokens.read_only': 'Darf nur lesen',
   'overview.first': 'Erste Schritte',

@@ -235,6 +235,10 @@ export const identity = {
   'sign_up.approve': 'Freigeben',
   'sign_up.account':
     'Dieser Partner hat sich selbst registriert. Das Konto hat unabhängig von seinen Rollen nur, was Sie für Partner freigeben.',
+  'providers.forward_parameters': 'Weitergereichte Parameter',
+  'providers.second_factor_acr': 'Werte von acr, die als zweiter Faktor gelten',
+  'providers.second_factor_amr': 'Werte von amr, die als zweiter Faktor gelten',
+  'providers.keep_subjects': 'Neue Konten behalten ihr Subjekt als ID',
   'providers.trust_auth_time': 'Eine Anmeldung dort gilt als eben erfolgt, auch wenn der Anbieter die Zeit nicht nennt',
   'providers.keep_accounts': 'Verknüpfte Konten behalten, wenn sich der Aussteller ändert',
   'providers.username_claim': 'Claim mit dem Benutzernamen',

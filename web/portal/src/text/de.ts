@@ -192,6 +192,8 @@ export const de: Record<Key, string> = {
   'clients.redirects_help': 'Benutzer kehren nach der Anmeldung zu einer dieser URIs zurück. Die URI muss genau übereinstimmen.',
   'clients.origins': 'Erlaubte Origins (CORS)',
   'clients.origins_help': 'Seiten dieser Origins dürfen die OAuth-Endpunkte aufrufen. Die Origins der Redirect-URIs sind immer erlaubt.',
+  'clients.provider': 'Identitätsanbieter',
+  'clients.provider_help': 'Falls gesetzt, melden sich Benutzer nur dort an und sehen keine Anmeldeseite.',
   'clients.only_roles': 'Nur für Benutzer mit einer dieser Rollen',
   'clients.redirect': 'Redirect-URI {n}',
   'clients.redirect_more': 'Noch eine',

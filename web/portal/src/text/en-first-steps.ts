@@ -91,6 +91,7 @@ export const firstSteps = {
   'expiring.smtp_ca': 'CA of the mail server',
   'expiring.none': 'Nothing needs renewing in the next 30 days.',
   'expiring.in': 'in {time}',
+  'tokens.revoke_only': 'May only revoke people',
   'tokens.backup_only': 'May only take backups',
   'tokens.read_only': 'May only read',
   'overview.first': 'First steps',

@@ -186,6 +186,8 @@ export const en = {
   'clients.redirects_help': 'Users return to one of these URIs after they sign in. The URI must match exactly.',
   'clients.origins': 'Allowed origins (CORS)',
   'clients.origins_help': 'Pages at these origins may call the OAuth endpoints. The origins of the redirect URIs are always allowed.',
+  'clients.provider': 'Identity provider',
+  'clients.provider_help': 'If set, users sign in only there, and see no login page.',
   'clients.only_roles': 'Only for users with one of these roles',
   'clients.redirect': 'Redirect URI {n}',
   'clients.redirect_more': 'Add another',
