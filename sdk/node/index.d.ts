@@ -8,7 +8,7 @@ export interface VerifiedToken {
   payload: Record<string, any>
 }
 
-export type Reason = 'stale' | 'untrusted' | 'malformed' | 'expired' | 'revoked' | 'bound' | 'sandbox' | 'invalid'
+export type Reason = 'stale' | 'untrusted' | 'malformed' | 'expired' | 'revoked' | 'inactive' | 'bound' | 'sandbox' | 'invalid'
 
 /** Says why a token must not be accepted. Its message is safe to send to the client. */
 export class TokenRefusedError extends Error {
@@ -47,6 +47,11 @@ export class Follower {
   readonly fresh: boolean
   /** Returns the issuer's keys as the second argument of jwtVerify, which may then throw TokenRefusedError. */
   keys(issuer: string): (header: { kid?: string }) => Promise<{ kty: string }>
+  /**
+   * Stands in for jwtVerify if the token may be from the server that had the issuer before (`former_keys`), and otherwise resolves to
+   * nothing. It asks a node, which puts the claims into Keyraft's form, and may reject with TokenRefusedError.
+   */
+  verifyFormer(token: string, expected: { issuer: string; audience: string | string[] }): Promise<VerifiedToken | undefined>
   /** Throws TokenRefusedError unless this is a live access token. One with `cnf` (RFC 7800) needs `possessionProven`. */
   check(token: VerifiedToken, options?: { possessionProven?: boolean }): void
   /**

@@ -5,17 +5,20 @@ import http from 'node:http'
 import https from 'node:https'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { FormerTokens, mayBeFormer } from './former.js'
 import { KINDS, readClocks, State } from './state.js'
 
 const PATIENCE_MS = 5000
 const PRUNE_EVERY_MS = 60_000
 const MAX_PAGE_BYTES = 64 << 20
+const FORM = 'application/x-www-form-urlencoded'
 const MESSAGES = {
   stale: 'this service has no recent revocations from Keyraft; try again later',
   untrusted: 'the issuer or signing key of the token is not trusted; get a new token',
   malformed: 'this is not an access token; send the access_token of the token response',
   expired: 'the token has expired; get a new one',
   revoked: 'the token is revoked; get a new one',
+  inactive: 'the token is not active; get a new one',
   bound: 'the token is bound to a key, and this service takes only bearer tokens',
   sandbox: 'the token is from a sandbox key, and this service is no sandbox; use a production key',
   invalid: 'the token is not a valid JWT for this service; check its issuer and audience',
@@ -35,6 +38,7 @@ export class TokenRefusedError extends Error {
 /** @implements {api.Follower} */
 export class Follower {
   #state = new State()
+  #former = new FormerTokens((token) => this.#askAbout(token))
   #closing = new AbortController()
   /** @type {Set<{ token: api.VerifiedToken, end: (refusal: TokenRefusedError) => void }>} */
   #watched = new Set()
@@ -80,6 +84,19 @@ export class Follower {
       if (!key) throw new TokenRefusedError('untrusted')
       return key
     }
+  }
+
+  /** @type {api.Follower['verifyFormer']} */
+  async verifyFormer(token, { issuer, audience }) {
+    await this.started
+    const known = this.#state.issuers.get(issuer)
+    if (!known || !mayBeFormer(token, issuer, known)) return undefined
+    if (!this.fresh) throw new TokenRefusedError('stale')
+    const found = await this.#former.find(token, known)
+    if (!found) throw new TokenRefusedError('inactive')
+    if (found.payload.exp <= Date.now() / 1000) throw new TokenRefusedError('expired')
+    if (![audience].flat().some((name) => [found.payload.aud].flat().includes(name))) throw new TokenRefusedError('invalid')
+    return structuredClone(found)
   }
 
   /** @type {api.Follower['check']} */
@@ -168,14 +185,27 @@ export class Follower {
     }
   }
 
-  /** @param {string} method @param {URL} node @param {AbortSignal} signal */
-  async #request(method, node, signal) {
+  /** @param {string} token of a former server */
+  async #askAbout(token) {
+    for (const node of this.#nodes) {
+      try {
+        return await this.#request('POST', new URL(`${node}/former`), AbortSignal.timeout(PATIENCE_MS), new URLSearchParams({ token }))
+      } catch {
+        // The next node may answer. The poll logs what is wrong with this one.
+      }
+    }
+    throw new TokenRefusedError('stale')
+  }
+
+  /** @param {string} method @param {URL} node @param {AbortSignal} signal @param {URLSearchParams} [form] in place of the query */
+  async #request(method, node, signal, form) {
     const { credentialFile, tls, timeout } = this.#options
-    const options = { ...tls, method, signal, timeout, headers: { authorization: `Bearer ${readCredential(credentialFile)}` } }
+    const headers = { authorization: `Bearer ${readCredential(credentialFile)}`, ...(form && { 'content-type': FORM }) }
+    const options = { ...tls, method, signal, timeout, headers }
     /** @type {http.IncomingMessage} */
     const response = await new Promise((resolve, reject) => {
-      const request = (node.protocol === 'https:' ? https : http).request(`${node}?${this.#query}`, options, resolve)
-      request.on('error', reject).on('timeout', () => request.destroy(new Error('the node is silent'))).end()
+      const request = (node.protocol === 'https:' ? https : http).request(form ? node : `${node}?${this.#query}`, options, resolve)
+      request.on('error', reject).on('timeout', () => request.destroy(new Error('the node is silent'))).end(form?.toString())
     })
     if (response.statusCode === 401) {
       this.#state.expire()

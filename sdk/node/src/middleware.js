@@ -38,6 +38,7 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
   const [resource] = [audience].flat()
   if (!jwtVerify || !issuer || !resource) throw new TypeError("requireToken needs jose's jwtVerify, an issuer and an audience")
   const keys = follower.keys(issuer)
+  const expected = { issuer, audience, algorithms: ALGORITHMS, clockTolerance: CLOCK_TOLERANCE_SECONDS }
   const metadataUrl = metadata ? new URL(resource) : undefined
   if (metadataUrl) metadataUrl.pathname = `/.well-known/oauth-protected-resource${metadataUrl.pathname.replace(/^\/$/, '')}`
   const hints = { scope: scopes.join(' '), resource_metadata: metadataUrl }
@@ -59,7 +60,8 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
     const token = /^Bearer +(.+)$/i.exec(req.headers.authorization ?? '')?.[1]
     if (!token) return refuse(401)
     try {
-      const verified = await jwtVerify(token, keys, { issuer, audience, algorithms: ALGORITHMS, clockTolerance: CLOCK_TOLERANCE_SECONDS })
+      const former = await follower.verifyFormer(token, { issuer, audience })
+      const verified = former ?? await jwtVerify(token, keys, expected)
       follower.check(verified)
       const claims = { ...verified.payload }
       const granted = claims.scope ? claims.scope.split(' ') : []

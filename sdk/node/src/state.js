@@ -2,7 +2,7 @@
 /**
  * @typedef {{ seq: number, tenant: string, kind: string, target: string, expires_at?: number,
  *   issued_before?: number }} Revocation
- * @typedef {{ tenant: string, keys: string[], jwks?: { keys: { kty: string, kid: string }[] } }} Issuer
+ * @typedef {{ tenant: string, keys: string[], former_until?: number, jwks?: { keys: { kty: string, kid: string }[] } }} Issuer
  * @typedef {{ cursor: string, revocations: Revocation[], issuers?: Record<string, Issuer>, min_exp?: number, fresh_ms?: number }} Page
  */
 import { isDeepStrictEqual } from 'node:util'

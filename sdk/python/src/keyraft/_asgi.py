@@ -21,7 +21,7 @@ class FollowerMiddleware:
     """
 
     def __init__(self, app: ASGIApp, follower: Follower, *, issuer: str, audience: str | Sequence[str]) -> None:
-        self.app, self.follower = app, follower
+        self.app, self.follower, self.issuer = app, follower, issuer
         self.verify = partial(follower.verify, issuer=issuer, audience=audience)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -74,8 +74,8 @@ class _Exchange:
 
     async def authenticate(self, token: str, **expected: str) -> dict[str, Any]:
         verify = partial(self._middleware.verify, **expected)
-        # A follower that is not fresh may wait for its first data.
-        self._token = verify(token) if self._middleware.follower.fresh else await asyncio.to_thread(verify, token)
+        may_block = self._middleware.follower.may_block(token, issuer=expected.get("issuer", self._middleware.issuer))
+        self._token = await asyncio.to_thread(verify, token) if may_block else verify(token)
         self._watcher = self._watcher or asyncio.create_task(self._close_when_refused())
         return dict(self._token.claims)
 

@@ -11,9 +11,9 @@ import ssl
 import threading
 from collections import deque
 from collections.abc import Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
-from http.client import HTTPConnection, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 from time import monotonic, sleep, time
 from typing import Any, NamedTuple
@@ -21,7 +21,8 @@ from urllib.parse import SplitResult, urlencode, urlsplit
 
 import jwt
 
-from ._state import KINDS, State
+from ._former import FormerTokens, may_be_former
+from ._state import KINDS, Issuer, State
 
 log = logging.getLogger("keyraft")
 
@@ -35,6 +36,7 @@ _MESSAGES = {
     "malformed": "this is not an access token; send the access_token of the token response",
     "expired": "the token has expired; get a new one",
     "revoked": "the token is revoked; get a new one",
+    "inactive": "the token is not active; get a new one",
     "bound": "the token is bound to a key, and this service takes only bearer tokens",
     "sandbox": "the token is from a sandbox key, and this service is no sandbox; use a production key",
     "invalid": "the token is not a valid JWT for this service; check its issuer and audience",
@@ -113,11 +115,18 @@ class Follower:
         self._get_feed().await_start()
 
     def verify(self, token: str, *, issuer: str, audience: str | Sequence[str]) -> Token:
-        """Verifies a bearer token with PyJWT and the feed's keys, and then does what check() does."""
+        """Verifies a bearer token with PyJWT and the feed's keys, and then does what check() does.
+
+        A former server's token is verified by a node, which puts its claims into Keyraft's form. See may_block().
+        """
         feed = self._get_feed()
         feed.await_start()
         if not feed.state.is_fresh():
             raise TokenRefusedError("stale")
+        if (known := feed.state.issuers.get(issuer)) and may_be_former(token, issuer, known):
+            former = feed.verify_former(token, known, [audience] if isinstance(audience, str) else audience)
+            self.check(*former)
+            return former
         try:
             header = jwt.get_unverified_header(token)
             key = feed.state.issuers[issuer].keys[header["kid"]]
@@ -128,6 +137,11 @@ class Follower:
             raise TokenRefusedError("expired" if isinstance(error, jwt.ExpiredSignatureError) else "invalid") from error
         self.check(header, claims)
         return Token(header, claims)
+
+    def may_block(self, token: str, *, issuer: str) -> bool:
+        """Whether verify() may wait for a node, so that asynchronous code should call it in a thread."""
+        state = self._get_feed().state
+        return not state.is_fresh() or may_be_former(token, issuer, state.issuers.get(issuer))
 
     def check(self, header: Mapping[str, Any], claims: Mapping[str, Any], *, possession_proven: bool = False) -> None:
         """Raises TokenRefusedError unless a verified JWT is a live access token.
@@ -168,6 +182,7 @@ class _Feed:
     def __init__(self, nodes: Sequence[str], credential: Path, query: dict[str, str], timeout: float, tls: ssl.SSLContext | None) -> None:
         host = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:50]
         self.state = State()
+        self._former = FormerTokens(self._ask_about)
         self._pid = os.getpid()
         self._nodes = deque(urlsplit(node.rstrip("/")) for node in nodes)
         self._query = {**query, "instance": query["instance"] or f"{host}-{os.getpid()}", "process": secrets.token_hex(16)}
@@ -208,6 +223,24 @@ class _Feed:
             except Exception as error:
                 log.warning("cannot sign off from Keyraft at %s: %s", node.geturl(), error)
 
+    def verify_former(self, token: str, issuer: Issuer, audiences: Sequence[str]) -> Token:
+        found = self._former.find(token, issuer)
+        if found is None:
+            raise TokenRefusedError("inactive")
+        header, claims = found
+        if claims["exp"] <= time():
+            raise TokenRefusedError("expired")
+        if set(audiences).isdisjoint([claims["aud"]] if isinstance(claims["aud"], str) else claims["aud"]):
+            raise TokenRefusedError("invalid")
+        return Token(header, claims)
+
+    def _ask_about(self, token: str) -> bytes:
+        for node in self._nodes.copy():
+            # The next node may answer. The poll logs what is wrong with this one.
+            with suppress(HTTPException, OSError, ValueError), closing(self._connect(node)) as connection:
+                return self._request(connection, "POST", node, urlencode({"token": token}))
+        raise TokenRefusedError("stale")
+
     def _is_wanted(self) -> bool:
         # Under gevent, the thread is a greenlet and survives a fork. It must not confirm revocations for the parent.
         return not self.state.closed and os.getpid() == self._pid
@@ -228,9 +261,12 @@ class _Feed:
             return HTTPSConnection(node.netloc, timeout=self._timeout, context=self._tls)
         return HTTPConnection(node.netloc, timeout=self._timeout)
 
-    def _request(self, connection: HTTPConnection, method: str, node: SplitResult) -> bytes:
+    def _request(self, connection: HTTPConnection, method: str, node: SplitResult, form: str | None = None) -> bytes:
         headers = {"Authorization": f"Bearer {_read_credential(self._credential)}"}
-        connection.request(method, f"{node.path}/gateway/v1/feed?{urlencode(self._query)}", headers=headers)
+        if form:
+            headers["Content-Type"] = "application/x-www-form-urlencoded"
+        rest = "/former" if form else f"?{urlencode(self._query)}"
+        connection.request(method, f"{node.path}/gateway/v1/feed{rest}", form, headers)
         with connection.getresponse() as response:
             if response.status == 401:
                 self.state.fresh_until = (0, 0)

@@ -32,11 +32,13 @@ class Issuer(NamedTuple):
     tenant: str
     key_ids: list[str]
     keys: dict[str, Key]
+    former_until: int
 
     @classmethod
     def parse(cls, issuer: Mapping[str, Any]) -> Issuer:
         jwks = issuer.get("jwks", {}).get("keys", ())
-        return cls(issuer["tenant"], list(issuer["keys"]), {jwk["kid"]: key for jwk in jwks if (key := read_key(jwk))})
+        keys = {jwk["kid"]: key for jwk in jwks if (key := read_key(jwk))}
+        return cls(issuer["tenant"], list(issuer["keys"]), keys, int(issuer.get("former_until", 0)))
 
 
 class State:

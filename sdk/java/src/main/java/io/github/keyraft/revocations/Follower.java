@@ -6,6 +6,7 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import io.github.keyraft.revocations.Revocations.Moment;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.InterruptedIOException;
 import java.io.UncheckedIOException;
 import java.lang.System.Logger.Level;
 import java.net.URI;
@@ -19,6 +20,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
@@ -33,6 +35,7 @@ public final class Follower implements AutoCloseable {
     private static final System.Logger LOG = System.getLogger(Follower.class.getName());
 
     private final Revocations revocations = new Revocations();
+    private final FormerTokens formerTokens = new FormerTokens(revocations);
     private final HttpClient http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
     private final Thread thread = Thread.ofPlatform().name("keyraft-follower").daemon().unstarted(this::follow);
     private final CountDownLatch firstOutcome = new CountDownLatch(1);
@@ -84,6 +87,26 @@ public final class Follower implements AutoCloseable {
     public Verdict check(Map<String, ?> header, Map<String, ?> claims) {
         Verdict verdict = closed ? Verdict.STALE : revocations.check(header, claims);
         return verdict == Verdict.OK && !isSandbox && "SANDBOX".equals(claims.get("key_type")) ? Verdict.SANDBOX : verdict;
+    }
+
+    /** Reports whether an unverified token may be from the server that had its issuer before. It never blocks. */
+    public boolean mayBeFormer(String token) {
+        return formerTokens.findIssuer(token).isPresent();
+    }
+
+    /**
+     * Has a node verify a token for which {@link #mayBeFormer} holds, unless one has done so in the last seconds. The result is
+     * empty if the token is not active.
+     *
+     * @throws IOException if no node answers; treat it like {@link Verdict#STALE}
+     */
+    public Optional<FormerToken> verifyFormer(String token) throws IOException {
+        return formerTokens.find(token, this::askAbout);
+    }
+
+    /** Returns what {@link #verifyFormer} has last found for this token. It never blocks. */
+    public Optional<FormerToken> recallFormer(String token) {
+        return formerTokens.recall(token);
     }
 
     /** Reports whether tokens can be accepted now, as a readiness probe would ask. */
@@ -156,9 +179,29 @@ public final class Follower implements AutoCloseable {
         }
     }
 
+    private byte[] askAbout(String token) throws IOException {
+        var form = HttpRequest.BodyPublishers.ofString("token=" + URLEncoder.encode(token, UTF_8));
+        var failure = new IOException("no node answers");
+        for (int i = 0; i < nodes.size() && isFresh(); i++) {
+            var url = URI.create(nodes.get((current + i) % nodes.size()) + "/gateway/v1/feed/former");
+            try {
+                return send(HttpRequest.newBuilder(url).POST(form).header("Content-Type", "application/x-www-form-urlencoded"));
+            } catch (IOException | IllegalArgumentException e) {
+                failure.addSuppressed(e);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new InterruptedIOException();
+            }
+        }
+        throw failure;
+    }
+
     private byte[] send(String method, String url) throws IOException, InterruptedException {
-        var request = HttpRequest.newBuilder(URI.create(url)).method(method, HttpRequest.BodyPublishers.noBody())
-                .header("Authorization", "Bearer " + readCredential()).build();
+        return send(HttpRequest.newBuilder(URI.create(url)).method(method, HttpRequest.BodyPublishers.noBody()));
+    }
+
+    private byte[] send(HttpRequest.Builder unsigned) throws IOException, InterruptedException {
+        var request = unsigned.header("Authorization", "Bearer " + readCredential()).build();
         var body = new ByteArrayOutputStream();
         var response = http.sendAsync(request, BodyHandlers.ofByteArrayConsumer(chunk -> {
             chunk.ifPresent(body::writeBytes);

@@ -23,10 +23,14 @@ record Page(String cursor, List<Revocation> revocations, Map<String, Issuer> iss
         issuers = issuers == null ? null : Map.copyOf(issuers);
     }
 
-    record Issuer(String tenant, Set<String> keys) {
+    record Issuer(String tenant, Set<String> keys, long formerUntil) {
         Issuer {
             requireNonNull(tenant, "tenant");
             keys = Set.copyOf(keys);
+        }
+
+        boolean hasFormerServer() {
+            return System.currentTimeMillis() / 1000 < formerUntil;
         }
     }
 

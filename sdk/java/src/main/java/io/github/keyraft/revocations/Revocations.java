@@ -62,6 +62,10 @@ final class Revocations {
         byTarget.values().removeIf(List::isEmpty);
     }
 
+    Map<String, Issuer> issuers() {
+        return issuers;
+    }
+
     void markStale() {
         freshUntil = Moment.now();
     }

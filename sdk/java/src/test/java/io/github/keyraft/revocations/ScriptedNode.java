@@ -27,6 +27,7 @@ public final class ScriptedNode implements AutoCloseable {
     public final List<String> signOffs = new CopyOnWriteArrayList<>();
     public final Path credentialFile;
     public volatile HttpHandler answer = reply(200, PAGE);
+    public volatile HttpHandler formerAnswer = reply(200, "{}");
     private final HttpServer server;
 
     public ScriptedNode() {
@@ -41,6 +42,7 @@ public final class ScriptedNode implements AutoCloseable {
             (isPoll ? polls : signOffs).add(exchange.getRequestURI().getRawQuery());
             (isPoll ? answer : reply(200, "{}")).handle(exchange);
         });
+        server.createContext("/gateway/v1/feed/former", exchange -> formerAnswer.handle(exchange));
         server.start();
     }
 

@@ -1,5 +1,6 @@
 package io.github.keyraft.revocations.spring;
 
+import io.github.keyraft.revocations.Follower;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.util.List;
@@ -58,7 +59,10 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
     public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof JwtDecoder decoder) {
             seesTokens = true;
-            return (JwtDecoder) token -> checkDecoded(decoder.decode(token));
+            return (JwtDecoder) token -> {
+                Follower follower = validator.get().follower();
+                return checkDecoded(follower.mayBeFormer(token) ? FormerDecoder.decode(follower, decoder, token) : decoder.decode(token));
+            };
         }
         if (bean instanceof ReactiveJwtDecoder decoder) {
             seesTokens = true;
@@ -114,7 +118,11 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
     /** A class of its own, because a servlet application may lack Reactor. */
     private final class Reactive {
         ReactiveJwtDecoder wrap(ReactiveJwtDecoder decoder) {
-            return token -> decoder.decode(token).map(Guard.this::checkDecoded);
+            return token -> {
+                Follower follower = validator.get().follower();
+                var decoded = follower.mayBeFormer(token) ? FormerDecoder.Reactive.decode(follower, decoder, token) : decoder.decode(token);
+                return decoded.map(Guard.this::checkDecoded);
+            };
         }
 
         void guard(SecurityWebFilterChain chain) {

@@ -69,7 +69,15 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
         return () -> follower.check(jwt.getHeaders(), jwt.getClaims());
     }
 
+    Follower follower() {
+        return follower;
+    }
+
     private Jwt parseOnce(String token) {
+        var former = follower.recallFormer(token);
+        if (former.isPresent()) {
+            return new Jwt(token, null, null, former.get().header(), former.get().claims());
+        }
         Jwt jwt = lastParsed.get();
         if (jwt == null || !jwt.getTokenValue().equals(token)) {
             jwt = parse(token);
