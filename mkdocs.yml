@@ -137,6 +137,8 @@ nav:
           - reference/identity-sources.md
           - reference/provider-logins.md
           - reference/own-login.md
+          - reference/login-assertions.md
+          - reference/former-tokens.md
           - reference/saml.md
           - reference/nodes.md
           - reference/bin.md

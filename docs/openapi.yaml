@@ -206,6 +206,7 @@ paths:
   /admin/v1/kerberos-realms/{id}/check: {$ref: 'openapi/directories.yaml#/paths/~1admin~1v1~1kerberos-realms~1{id}~1check'}
 
   /gateway/v1/feed: {$ref: 'openapi/gateways.yaml#/paths/~1gateway~1v1~1feed'}
+  /gateway/v1/feed/former: {$ref: 'openapi/gateways.yaml#/paths/~1gateway~1v1~1feed~1former'}
   /gateway/v1/revocations: {$ref: 'openapi/gateways.yaml#/paths/~1gateway~1v1~1revocations'}
   /gateway/v1/events: {$ref: 'openapi/gateways.yaml#/paths/~1gateway~1v1~1events'}
   /gateway/v1/revocations/snapshot: {$ref: 'openapi/gateways.yaml#/paths/~1gateway~1v1~1revocations~1snapshot'}

@@ -16,6 +16,7 @@ func (s step) detachClients(deleted []*state.Client) {
 		for _, issuer := range s.TrustedIssuers(c.GetTenant()) {
 			s.renameInIssuer(issuer, c.GetId(), state.DeletedClientID(c.GetId()))
 		}
+		s.unlistAssertionClient(c)
 		s.unsubscribeURL(c.GetTenant(), c.GetId())
 		s.disableCrossAppRules(c.GetTenant(), c.GetId())
 	}

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -21,7 +23,7 @@ func (s step) revokeTarget(c *command.Revoke) command.Result {
 	// A session of ours ends by EndSession, which also deletes its row.
 	validKind := isRevocationKind(c.GetTargetKind()) && (signalled || c.GetTargetKind() != state.SessionKind)
 	validTarget := validIDs(c.GetTenant(), c.GetTarget()) && fitsKey(c.GetKeyManager())
-	if !validKind || !validTarget || c.GetIssuedBefore() < 0 {
+	if !validKind || !validTarget || c.GetIssuedBefore() < 0 || c.GetStopsLoginsUntil() < 0 {
 		return reject(command.Invalid)
 	}
 	openEnded := c.GetKeyManager() != "" && c.GetExpiresAt() == 0
@@ -39,6 +41,9 @@ func (s step) revokeTarget(c *command.Revoke) command.Result {
 		return s.revokeAtManager(c, before)
 	}
 
+	if until := c.GetStopsLoginsUntil(); until != 0 {
+		s.NoteEndedLogins(c.GetTenant(), c.GetTarget(), cmp.Or(before, s.now/1000), min(until, state.KeptForGood))
+	}
 	if c.GetTargetKind() == "key" {
 		if k := s.SigningKey(c.GetTenant(), c.GetTarget()); k != nil && k.GetStatus() != statusRevoked {
 			if k.GetStatus() == statusActive {

@@ -53,16 +53,21 @@ func (s step) outlastSwitchOver(e *state.Event) {
 }
 
 // endFormerTokensOf ends the tokens of a former server that may be the user's, but do not name her ID: those that
-// name nobody who is known here, and those with her name, which may go to somebody else.
+// name nobody who is known here, and those with her name, which may go to somebody else. Nor can its refresh tokens be
+// traded for ours any longer.
 func (s step) endFormerTokensOf(user *state.User, issuedBefore int64) {
 	s.endFormerName(user.GetTenant(), "", issuedBefore)
 	s.endFormerName(user.GetTenant(), user.GetKey(), issuedBefore)
+	s.stopLoginAssertions(user, issuedBefore)
 }
 
 func (s step) endFormerName(tenant, name string, issuedBefore int64) {
+	s.endFormerMarker(tenant, state.FormerNameMarker(name), issuedBefore)
+}
+
+func (s step) endFormerMarker(tenant, marker string, issuedBefore int64) {
 	t := s.Tenant(tenant)
 	if end := state.RevocationExpiry(t.GetSwitchOver().GetUntil(), 0); end > s.now/1000 {
-		marker := state.FormerNameMarker(name)
 		s.mergeRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore, ExpiresAt: end})
 	}
 }

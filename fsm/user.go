@@ -131,6 +131,7 @@ func (s step) deleteUser(c *command.DeleteUser) command.Result {
 	credentials := s.CredentialsOf(c.GetTenant(), c.GetId())
 	s.endPendingLogins(credentials...)
 	s.endAccountsElsewhere(old)
+	s.stopLoginAssertions(old, 0)
 	s.binUser(c, old, credentials)
 	s.markDeleted(old)
 	s.DeleteUser(old, subjects[1:])

@@ -70,6 +70,7 @@ type Input struct {
 	namedBy       *assertion        // that assertion, as verified on View
 	inOutage      bool              // the request is decided in outage mode
 	isAdmitted    bool              // the APIs in Audience admit the client by its own subscriptions, on View
+	notRegistered error             // set if the client may use the grant type only for login assertions
 
 	sunsets    policy.Sunsets // nil where no token is made
 	assertions []*assertion   // the third parties' tokens that the grant has accepted
@@ -228,6 +229,8 @@ type Config struct {
 	RefreshUser func(ctx context.Context, v *state.View, user *state.User) (*state.User, error)
 	// Recheck asks a user's identity provider about the login behind a refresh, if that is due; see federation.Logins.Recheck.
 	Recheck func(ctx context.Context, v *state.View, g federation.Grant) (lifetime int64, err error)
+	// Logins, if set, verifies and admits the login assertions of identity providers.
+	Logins *federation.Logins
 	// Subject returns a user's subject identifier and its sector for a client. If nil, the user id is used.
 	Subject SubjectFunc
 	// Introspector validates this server's tokens for token exchange.

@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -17,11 +19,12 @@ var asGrant = jwtUse{findIssuer: (*state.View).TrustedIssuersOf, fits: grantKind
 
 // jwtBearer implements the JWT bearer grant (RFC 7523 §2.1). It accepts an assertion of a trusted issuer for as
 // long as the assertion is valid, unless the issuer is one_time. It issues no refresh token; the client must
-// present an assertion again instead (RFC 7521 §4.1).
+// present an assertion again instead (RFC 7521 §4.1). An identity provider's login assertion has rules of its own.
 type jwtBearer struct {
 	assertions *assertions
 	subject    SubjectFunc
 	sealer     *tokens.Sealer
+	cfg        *Config
 }
 
 func (jwtBearer) Type() oauth.GrantType { return oauth.GrantJWTBearer }
@@ -38,6 +41,18 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if text == "" {
 		return oauth.InvalidRequest.With("assertion is missing")
 	}
+	if t := g.findLogin(in, text); t != nil {
+		login, err := g.cfg.Logins.VerifyLoginJWT(ctx, in.View, g.cfg.presenterOf(in), t)
+		if err != nil {
+			return err
+		}
+		return g.cfg.authorizeLogin(ctx, in, login, out)
+	}
+	if in.notRegistered != nil {
+		return oauth.InvalidGrant.With("this client may present only login assertions, which have the header typ login-assertion+jwt").
+			Becausef("%v", in.notRegistered)
+	}
+
 	x, err := g.assertions.read(ctx, in, text, asGrantOrIDJAG)
 	if err != nil {
 		return err
@@ -67,6 +82,14 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 		}
 	}
 	return x.authorize(in, out, g.subject, keys)
+}
+
+// findLogin returns the unverified JWT in text if it is a login assertion. It spares workloads the parsing where there can be none.
+func (g jwtBearer) findLogin(in *Input, text string) *verify.Token {
+	if g.cfg.Logins == nil || len(in.View.IdentityProviders(in.Tenant.GetId())) == 0 {
+		return nil
+	}
+	return federation.ParseLoginJWT(text)
 }
 
 func (g jwtBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {

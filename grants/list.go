@@ -9,7 +9,7 @@ func DefaultGrants(cfg *Config) []Grant {
 		clientCredentials{},
 		authorizationCode{cfg.Sealer},
 		refreshToken{cfg.Refresh},
-		jwtBearer{trusted, cfg.Subject, cfg.Sealer},
+		jwtBearer{trusted, cfg.Subject, cfg.Sealer, cfg},
 		newSAMLBearer(cfg, trusted),
 		tokenExchange{trusted, cfg.Introspector, cfg},
 		password{cfg.Check, cfg.Subject, cfg.nowUnix},

@@ -133,8 +133,9 @@ func (x *tokenRequest) releaseClaims() ([]identity.Claim, error) {
 	}
 
 	byScope := identity.ScopeClaims(v, client.GetTenant(), d.Scope)
+	isDecided := client.SkipsConsent() || d.Authorization.GetByAssertion()
 	isAllowed := func(name string) bool {
-		return client.SkipsConsent() || slices.Contains(byScope, name) || slices.Contains(d.consentedClaims, name)
+		return isDecided || slices.Contains(byScope, name) || slices.Contains(d.consentedClaims, name)
 	}
 
 	for _, claim := range identity.PickClaims(v, d.user, request.Userinfo, isAllowed) {

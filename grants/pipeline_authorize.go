@@ -3,6 +3,7 @@ package grants
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -17,19 +18,26 @@ func (p *Pipeline) authorize(
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkAllowed(tenant, client, grant.Type()), CheckSuspension(v, client)); err != nil {
+	var notRegistered error
+	err = checkAllowed(tenant, client, grant.Type())
+	if errors.Is(err, oauth.UnauthorizedClient) && tenantAllows(tenant, grant.Type()) && mayPresentLogins(v, client, grant.Type()) {
+		notRegistered, err = err, nil
+	}
+	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
 		return err
 	}
 
 	if err := p.readInput(ctx, v, tenant, client, grant, req, x); err != nil {
 		return err
 	}
+	x.in.notRegistered = notRegistered
 	if asksForIDJAG(grant, req.Form) {
 		grant = idJAGExchange{&p.cfg}
 	}
 	if err := askGrant(ctx, grant, req, x); err != nil {
 		return err
 	}
+	v = x.in.View // a login assertion may have created its user
 	if err := p.applyCommonRules(ctx, v, tenant, client, grant, x); err != nil {
 		return err
 	}

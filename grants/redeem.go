@@ -212,6 +212,9 @@ func (p *Pipeline) newRefreshFamily(
 		Id: d.Grant, Hash: hash[:], Head: v.Head(), Offline: d.Offline, Idle: idle,
 		EndsAt: limitToAgent(client, now+lifetime), Fixed: !rotatesRefreshTokens(tenant, client, x.in.Binding),
 	}
+	if end := d.Authorization.GetEndsAt(); end != 0 {
+		f.EndsAt = min(f.EndsAt, end)
+	}
 	f.ExpiresAt = f.EndsAt
 	if f.Idle != 0 {
 		f.ExpiresAt = min(f.ExpiresAt, now+f.Idle)

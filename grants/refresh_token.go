@@ -94,6 +94,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	out.Offline = family.GetOffline()
 	out.Rotated = &rotation{family: family, token: token, hash: hash}
 	out.head = family.GetHead()
+	out.followAssertion(auth)
 	return nil
 }
 

@@ -48,6 +48,16 @@ func (samlBearer) Freshness() state.Freshness { return state.Linearizable }
 // invalid_request if the assertion is missing, invalid_grant, invalid_scope, or temporarily_unavailable if
 // the issuer's metadata cannot be fetched.
 func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) error {
+	login, err := g.findLogin(ctx, in)
+	switch {
+	case err != nil:
+		return err
+	case login != nil:
+		return g.cfg.authorizeLogin(ctx, in, login, out)
+	case in.notRegistered != nil:
+		return in.notRegistered
+	}
+
 	x, err := g.verifyAssertion(ctx, in.View, in.Tenant.GetId(), in.Form.Get("assertion"))
 	if err != nil {
 		return err
@@ -91,17 +101,12 @@ func (g samlBearer) verifyWithoutClient(ctx context.Context, v *state.View, tena
 // verifyAssertion decodes and validates a SAML assertion (RFC 7522 §3). It leaves the checks that depend on the
 // requesting OAuth client to the caller.
 func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, text string) (*assertion, error) {
-	if text == "" {
-		return nil, oauth.InvalidRequest.With("assertion is missing")
-	}
-	data, err := anybase64.Decode(text) // RFC 7522 §2.1 names one form, but WSO2's agent and MSAL send others
-	if err != nil {
-		return nil, oauth.InvalidGrant.With("the assertion is neither base64url nor base64; encode its XML once")
-	}
-
-	x, a, err := g.open(ctx, v, tenant, data)
+	x, a, err := g.open(ctx, v, tenant, text)
 	if err != nil {
 		return nil, err
+	}
+	if federation.IsLoginAssertion(a) {
+		return nil, oauth.InvalidGrant.With("it is a login assertion, which only a client among an identity provider's assertion_clients may present")
 	}
 
 	x.fields = a.Claims()
@@ -215,24 +220,59 @@ func continueSession(own *federation.OwnAssertion, out *Decision) {
 	out.markers = append(out.markers, state.ServiceProviderMarker(own.Application))
 }
 
+// findLogin returns the request's assertion if it is a provider's login assertion, and otherwise nil.
+func (g samlBearer) findLogin(ctx context.Context, in *Input) (*federation.LoginAssertion, error) {
+	if g.cfg.Logins == nil || !mayPresentLogins(in.View, in.Client, g.Type()) {
+		return nil, nil //nolint:nilnil // as it says
+	}
+	release, err := g.queue.AcquireSlot(ctx, in.Tenant.GetId(), 1)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	m, err := g.readMessage(in.View, in.Tenant.GetId(), in.Form.Get("assertion"))
+	if err != nil {
+		return nil, err
+	}
+	return g.cfg.Logins.VerifyLoginSAML(ctx, in.View, g.cfg.presenterOf(in), m)
+}
+
+// readMessage decodes and decrypts the parameter assertion, and verifies nothing.
+func (g samlBearer) readMessage(v *state.View, tenant, text string) (*saml.Message, error) {
+	if text == "" {
+		return nil, oauth.InvalidRequest.With("assertion is missing")
+	}
+	data, err := anybase64.Decode(text) // RFC 7522 §2.1 names one form, but WSO2's agent and MSAL send others
+	if err != nil {
+		return nil, oauth.InvalidGrant.With("the assertion is neither base64url nor base64; encode its XML once")
+	}
+
+	var decrypt saml.Decrypter
+	if g.cfg.SAMLKeys != nil {
+		if decrypt.Keys, err = g.cfg.SAMLKeys(v, tenant); err != nil {
+			return nil, err
+		}
+	}
+	m, err := saml.Read(data, &decrypt)
+	if err != nil {
+		return nil, oauth.InvalidGrant.Withf("%s", err)
+	}
+	return m, nil
+}
+
 // open parses a SAML assertion, finds its trusted issuer and verifies the signature. It returns a new
 // internal assertion record with only the source filled in, and the verified SAML assertion.
-func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data []byte) (*assertion, *saml.Assertion, error) {
+func (g samlBearer) open(ctx context.Context, v *state.View, tenant, text string) (*assertion, *saml.Assertion, error) {
 	release, err := g.queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer release()
 
-	var decrypt saml.Decrypter
-	if g.cfg.SAMLKeys != nil {
-		if decrypt.Keys, err = g.cfg.SAMLKeys(v, tenant); err != nil {
-			return nil, nil, err
-		}
-	}
-	m, err := saml.Read(data, &decrypt)
+	m, err := g.readMessage(v, tenant, text)
 	if err != nil {
-		return nil, nil, oauth.InvalidGrant.Withf("%s", err)
+		return nil, nil, err
 	}
 
 	issuer := v.TrustedIssuer(tenant, m.Issuer)

@@ -411,7 +411,7 @@ func (s *Services) buildGrants() error {
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
 		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,
 		IssuerAccess: s.issuerAccess, SAMLKeys: s.samlKeys.DecryptionKeys, Recheck: s.providerLogins.Recheck,
-		OpenOwnAssertion: s.broker.OpenOwnAssertion,
+		OpenOwnAssertion: s.broker.OpenOwnAssertion, Logins: s.providerLogins,
 		CheckExternal: func(v *state.View, tenant string, claims *verify.Claims, now int64) error {
 			return s.managers.CheckToken(v, tenant, claims, now) // buildKeyManagers runs later
 		},

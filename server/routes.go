@@ -214,7 +214,7 @@ func (s *Services) gatewayDeps() gatewayapi.Deps {
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, Log: s.log, HeadMoved: s.node.HeadMoved, Pollers: s.pollers, Operators: s.cfg.Dev,
 		Shared: s.ClusterKeys, Signing: s.SigningKeys, TokensEnd: s.Revoker.TokensEnd, ClientCAs: s.clientCAs.Get, Region: s.cfg.Region,
 		Claims: s.managers.VendorReading, Introspect: s.managers.IntrospectForGateway, Refresh: s.managerKeys.RequestRefresh,
-		KeyUsed: s.Traffic.NoteAPIKey, Refused: s.keepReportedRefusal, Counts: s.Counts,
+		KeyUsed: s.Traffic.NoteAPIKey, Refused: s.keepReportedRefusal, Counts: s.Counts, Introspector: s.Introspector,
 	}
 }
 

@@ -1,7 +1,9 @@
 package tokens
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 
@@ -21,6 +23,7 @@ import (
 // formerToken is what an ownToken has in addition if a former server has signed it.
 type formerToken struct {
 	until   int64  // Unix seconds: when its key stops counting
+	payload string // as the former server wrote it
 	refusal string // why it is not active, apart from revocations
 }
 
@@ -54,7 +57,7 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 
 	c := &t.Claims
 	// Only these claims are taken over, because the former server may use the names of our private ones.
-	h = &ownToken{tenant: id, former: &formerToken{until: set.former.Until}, claims: verify.Claims{
+	h = &ownToken{tenant: id, former: &formerToken{until: set.former.Until, payload: c.Raw}, claims: verify.Claims{
 		Issuer: c.Issuer, Subject: c.Subject, ClientID: c.ClientID, JTI: c.JTI, Audience: c.Audience, Scope: withoutOwnScopes(c.Scope),
 		IssuedAt: c.IssuedAt, Expires: c.Expires, Bound: c.Bound, JKT: c.JKT, X5T: c.X5T,
 		Own: true, Epoch: v.Epoch(), Head: tenant.GetSwitchOver().GetHead(),
@@ -85,6 +88,9 @@ func readFormerClaims(c *verify.Claims) bool {
 
 	otherKind := kind != verify.Unknown && kind != verify.AccessToken
 	if otherKind && (stated == kind || !c.GrantsAccess()) {
+		return false
+	}
+	if kind == verify.Unknown && c.JTI == "" && !c.GrantsAccess() { // an ID token need not have any mark of its kind
 		return false
 	}
 	return !c.Bound || c.JKT+c.X5T != ""
@@ -123,7 +129,10 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	}
 
 	c.Grant = "former." + c.JTI
-	user, err := h.findFormerUser(v, subject, told.Username)
+	user, isProviders, err := h.findAtProviders(v, client, subject)
+	if !isProviders && err == nil {
+		user, err = h.findFormerUser(v, subject, told.Username)
+	}
 	if err != nil {
 		return err
 	}
@@ -136,7 +145,9 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	}
 	addMarker(state.AdmissionMarker(c.ClientID))
 	if user == nil {
-		addMarker(state.FormerNameMarker(""))
+		if !isProviders {
+			addMarker(state.FormerNameMarker(""))
+		}
 		return nil
 	}
 
@@ -158,6 +169,35 @@ func limitToRoles(v *state.View, user *state.User, scope string) string {
 	lacksRole := func(name string) bool { return !v.HasRoleForScope(user.GetTenant(), user, name) }
 	given := v.WithIncluded(user.GetTenant(), slices.DeleteFunc(strings.Fields(scope), lacksRole))
 	return strings.Join(slices.DeleteFunc(strings.Fields(scope), func(name string) bool { return !slices.Contains(given, name) }), " ")
+}
+
+// findAtProviders reports whether the token's client moves in by login assertions. Its subject is then one of that provider's, and no
+// name here. The token ends with that subject's logins, also while she has no account, and user is nil.
+func (h *ownToken) findAtProviders(v *state.View, client *state.Client, subject string) (user *state.User, isProviders bool, err error) {
+	providers := slices.DeleteFunc(v.IdentityProviders(h.tenant), func(p *state.IdentityProvider) bool { return !p.TakesAssertionsOf(client) })
+	for _, p := range providers {
+		link := state.LinkedAccountID(p.GetId(), subject)
+		markers := []string{state.UnlinkingMarker(link), state.LogoutMarker(p.GetId(), state.NameSubject, subject)}
+		for _, marker := range append(markers, state.ProviderMarker(p.GetId())) {
+			h.claims.AddTarget(state.MarkerKind, marker)
+		}
+
+		endedAt, errEnded := v.LoginsEndedAt(h.tenant, markers)
+		linked, errLinked := v.UserByPasskey(h.tenant, link)
+		signedIn, errSignedIn := v.UsersAtProvider(h.tenant, p.GetId(), state.NameSubject, subject)
+		if err := errors.Join(errEnded, errLinked, errSignedIn); err != nil {
+			return nil, true, err
+		}
+		if p.GetDisabled() || endedAt != 0 && h.claims.IssuedAt <= endedAt {
+			h.former.refusal = "the logins of the token's user at her identity provider have ended"
+		}
+		if user == nil {
+			if user, err = v.UserBySubject(h.tenant, cmp.Or(linked, cmp.Or(signedIn...), subject)); err != nil {
+				return nil, true, err
+			}
+		}
+	}
+	return user, len(providers) > 0, nil
 }
 
 // findFormerUser returns the user with the ID subject, or else with one of the two names, or nil. WSO2 may put the user
@@ -216,4 +256,32 @@ func (i *Introspector) FormerToken(v *state.View, token string) (s *Subject, ref
 		return nil, refusal, nil
 	}
 	return h.toSubject(), "", nil
+}
+
+// RewriteFormer returns the claims that an active token of a former server would have as one of ours, and its tenant. Those that mean
+// nothing to Keyraft stay as they are. For any other token, it returns nil. caller must be a gateway.
+func (i *Introspector) RewriteFormer(v *state.View, caller *Caller, token string) (claims map[string]json.RawMessage, tenant string, _ error) {
+	h, _, err := i.findFormer(v, token, nowUnix(i.cfg.Now, v))
+	if err != nil || h == nil || !caller.canSee(h) || !i.isActive(v, h) {
+		return nil, "", err
+	}
+	ours, errOurs := i.describeFor(v, caller, h)
+	subscriber, errSubscriber := v.Subscriber(state.ClientRef{Tenant: h.tenant, ID: h.claims.ClientID})
+	if err := errors.Join(errOurs, errSubscriber, json.Unmarshal([]byte(h.former.payload), &claims)); err != nil {
+		return nil, "", err
+	}
+
+	for _, name := range []string{"scope", "scp", "cnf", "gid", "root", "root_client", "app", "derived_from", "key_type"} {
+		delete(claims, name)
+	}
+	ours.Username, ours.WSO2 = "", false
+	if err := json.Unmarshal(ours.AppendJSON(nil), &claims); err != nil {
+		return nil, "", err
+	}
+	delete(claims, "active")
+	delete(claims, "token_type")
+	if subscriber.GetSandbox() {
+		claims["key_type"] = json.RawMessage(`"SANDBOX"`)
+	}
+	return claims, h.tenant, nil
 }

@@ -157,7 +157,11 @@ func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (
 	if err != nil || h == nil || !caller.canSee(h) || !i.isActive(v, h) {
 		return Introspection{Foreign: !isOwn}, err
 	}
+	return i.describeFor(v, caller, h)
+}
 
+// describeFor returns what the caller learns of an active token.
+func (i *Introspector) describeFor(v *state.View, caller *Caller, h *ownToken) (_ Introspection, err error) {
 	c := &h.claims
 	a := h.describe(v)
 	if h.former != nil {

@@ -87,6 +87,39 @@ paths:
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '500': {$ref: 'common.yaml#/components/responses/P500'}
         '503': {$ref: 'common.yaml#/components/responses/P503'}
+  /gateway/v1/feed/former:
+    post:
+      operationId: rewriteFormerToken
+      tags: [Gateway]
+      summary: Get the claims of a former server's access token in Keyraft's form
+      description: |-
+        A verifier checks the result like a token whose signature it has verified. docs/reference/revocation-feed.md has the rules.
+      security: [{gatewayCredential: []}]
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              required: [token]
+              properties:
+                token: {type: string}
+      responses:
+        '200':
+          description: The header and claims, or an empty object if the token is not active
+          headers: *no-store
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  header: {type: object, additionalProperties: {type: string}}
+                  claims: {type: object, additionalProperties: true}
+        '400': {$ref: 'common.yaml#/components/responses/P400'}
+        '401': {$ref: 'common.yaml#/components/responses/P401'}
+        '429': {$ref: 'common.yaml#/components/responses/P429'}
+        '500': {$ref: 'common.yaml#/components/responses/P500'}
+        '503': {$ref: 'common.yaml#/components/responses/P503'}
   /gateway/v1/revocations:
     get:
       operationId: pollRevocations
@@ -623,6 +656,7 @@ components:
             properties:
               tenant: {type: string}
               keys: {type: array, items: {type: string}, description: The IDs of the keys}
+              former_until: {type: integer, format: int64, description: Until when the tokens of the issuer's former server count}
               jwks: {$ref: 'keys.yaml#/components/schemas/JWKSet'}
         min_exp: {type: integer, format: int64, description: Tokens with a lower `exp` must be refused}
         fresh_ms: {type: integer, format: int64, description: For how long after the request was sent the data is fresh. Omitted if more pages follow}

@@ -446,6 +446,7 @@ components:
           scope: {type: string, description: Defaults to `openid profile email`}
           metadata: {type: string, description: The SAML metadata document or its HTTPS URL}
           clients: {type: array, maxItems: 100, items: {type: string}, description: Clients whose login page offers this provider. Defaults to all clients}
+          assertion_clients: {type: array, maxItems: 100, items: {type: string}, description: "Clients that may trade the provider's login assertions for tokens, without consent. Such a login is never rechecked, so the provider must report leavers. Needs feature level 3"}
           provision: {type: boolean, description: Creates an account for each new user at the first login}
           link_email: {type: boolean, description: 'Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address'}
           trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}

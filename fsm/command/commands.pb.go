@@ -759,18 +759,19 @@ func (x *IssueOpaque) GetTenantGeneration() uint64 {
 // subjects, send several commands in one batch. The kind "keymanager" with the target "*" and no key_manager ends the
 // tokens of all key managers in the tenant.
 type Revoke struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	KeyManager    string                 `protobuf:"bytes,2,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"` // the name of another key manager whose tokens are meant, or ""
-	TargetKind    string                 `protobuf:"bytes,3,opt,name=target_kind,json=targetKind,proto3" json:"target_kind,omitempty"`
-	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
-	IssuedBefore  int64                  `protobuf:"varint,5,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"` // seconds; 0: all tokens granted before this revocation
-	ExpiresAt     int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds; with key_manager, 0 means as long as its tokens may live
-	Signalled     bool                   `protobuf:"varint,7,opt,name=signalled,proto3" json:"signalled,omitempty"`                           // key_manager has sent it: it may name a session, and issued_before is by that clock. Without one: a LogoutMarker
-	ByAdmin       bool                   `protobuf:"varint,8,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`                // with key_manager: see state.Principal. Without: the target is a jti that may be any issuer's
-	OnlyHere      bool                   `protobuf:"varint,9,opt,name=only_here,json=onlyHere,proto3" json:"only_here,omitempty"`             // see state.Principal
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	KeyManager       string                 `protobuf:"bytes,2,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"` // the name of another key manager whose tokens are meant, or ""
+	TargetKind       string                 `protobuf:"bytes,3,opt,name=target_kind,json=targetKind,proto3" json:"target_kind,omitempty"`
+	Target           string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
+	IssuedBefore     int64                  `protobuf:"varint,5,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"`                  // seconds; 0: all tokens granted before this revocation
+	ExpiresAt        int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`                           // seconds; with key_manager, 0 means as long as its tokens may live
+	Signalled        bool                   `protobuf:"varint,7,opt,name=signalled,proto3" json:"signalled,omitempty"`                                            // key_manager has sent it: it may name a session, and issued_before is by that clock. Without one: a LogoutMarker
+	ByAdmin          bool                   `protobuf:"varint,8,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`                                 // with key_manager: see state.Principal. Without: the target is a jti that may be any issuer's
+	OnlyHere         bool                   `protobuf:"varint,9,opt,name=only_here,json=onlyHere,proto3" json:"only_here,omitempty"`                              // see state.Principal
+	StopsLoginsUntil int64                  `protobuf:"varint,2100,opt,name=stops_logins_until,json=stopsLoginsUntil,proto3" json:"stops_logins_until,omitempty"` // seconds: for so long, the marker also refuses the login assertions of earlier logins
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Revoke) Reset() {
@@ -864,6 +865,13 @@ func (x *Revoke) GetOnlyHere() bool {
 		return x.OnlyHere
 	}
 	return false
+}
+
+func (x *Revoke) GetStopsLoginsUntil() int64 {
+	if x != nil {
+		return x.StopsLoginsUntil
+	}
+	return 0
 }
 
 // Consume marks a one-time value as used. A second use is rejected.
@@ -1898,7 +1906,7 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x123\n" +
 	"\x05token\x18\x02 \x01(\v2\x1d.keyraft.state.v1.OpaqueTokenR\x05token\x12+\n" +
 	"\x11client_generation\x18\x03 \x01(\x04R\x10clientGeneration\x12+\n" +
-	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\r\x88\xb5\x18\t\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"\xab\x02\n" +
+	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\r\x88\xb5\x18\t\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"\xda\x02\n" +
 	"\x06Revoke\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1f\n" +
 	"\vkey_manager\x18\x02 \x01(\tR\n" +
@@ -1911,7 +1919,8 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x1c\n" +
 	"\tsignalled\x18\a \x01(\bR\tsignalled\x12\x19\n" +
 	"\bby_admin\x18\b \x01(\bR\abyAdmin\x12\x1b\n" +
-	"\tonly_here\x18\t \x01(\bR\bonlyHere:\x15\x88\xb5\x18\n" +
+	"\tonly_here\x18\t \x01(\bR\bonlyHere\x12-\n" +
+	"\x12stops_logins_until\x18\xb4\x10 \x01(\x03R\x10stopsLoginsUntil:\x15\x88\xb5\x18\n" +
 	"\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x02\xb8\xb5\x18\x01\"\x82\x01\n" +
 	"\aConsume\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +

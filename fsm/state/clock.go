@@ -28,6 +28,7 @@ func (b *Batch) SetClockBack(ms int64) {
 		b.PutUser(u, u)
 	}
 	b.redateProviderRows(ms)
+	b.redateEndedLogins(ms)
 	b.redateCredentials(ms)
 	b.redateClients(ms)
 }

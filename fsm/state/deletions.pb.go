@@ -28,12 +28,13 @@ const (
 // an application, so that its last calls can be billed.
 type Deletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Head          uint64                 `protobuf:"varint,1,opt,name=head,proto3" json:"head,omitempty"`                                  // of the event log after the deletion
-	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`       // seconds
-	Api           *API                   `protobuf:"bytes,3,opt,name=api,proto3" json:"api,omitempty"`                                     // only its owner, name, context, audiences and scopes, which other API developers leave alone
-	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                                 // of the API that a scope belonged to; she may create it again. Or of an application
-	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                   // of an application
-	IsReleased    bool                   `protobuf:"varint,1500,opt,name=is_released,json=isReleased,proto3" json:"is_released,omitempty"` // a scope leaves its holders, also those that come back from the bin
+	Head          uint64                 `protobuf:"varint,1,opt,name=head,proto3" json:"head,omitempty"`                                        // of the event log after the deletion
+	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`             // seconds
+	Api           *API                   `protobuf:"bytes,3,opt,name=api,proto3" json:"api,omitempty"`                                           // only its owner, name, context, audiences and scopes, which other API developers leave alone
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                                       // of the API that a scope belonged to; she may create it again. Or of an application
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                                         // of an application
+	IsReleased    bool                   `protobuf:"varint,1500,opt,name=is_released,json=isReleased,proto3" json:"is_released,omitempty"`       // a scope leaves its holders, also those that come back from the bin
+	LoginsBefore  int64                  `protobuf:"varint,2100,opt,name=logins_before,json=loginsBefore,proto3" json:"logins_before,omitempty"` // seconds: of the kind EndedLogins, the latest time of the logins that have ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -110,11 +111,18 @@ func (x *Deletion) GetIsReleased() bool {
 	return false
 }
 
+func (x *Deletion) GetLoginsBefore() int64 {
+	if x != nil {
+		return x.LoginsBefore
+	}
+	return 0
+}
+
 var File_fsm_state_deletions_proto protoreflect.FileDescriptor
 
 const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xb2\x01\n" +
+	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xd8\x01\n" +
 	"\bDeletion\x12\x12\n" +
 	"\x04head\x18\x01 \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
@@ -123,7 +131,8 @@ const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12 \n" +
 	"\vis_released\x18\xdc\v \x01(\bR\n" +
-	"isReleasedB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"isReleased\x12$\n" +
+	"\rlogins_before\x18\xb4\x10 \x01(\x03R\floginsBeforeB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_deletions_proto_rawDescOnce sync.Once

@@ -44,17 +44,18 @@ type IdentityProvider struct {
 	Tls               *ServerTLS             `protobuf:"bytes,32,opt,name=tls,proto3" json:"tls,omitempty"`
 	SigningAlg        string                 `protobuf:"bytes,35,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"` // of its RSA keys that name none; "": RS256
 	Scope             string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
-	MetadataUri       string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`           // SAML: URL of its metadata
-	Metadata          []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                    // SAML: the metadata itself, instead of metadata_uri
-	Clients           []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients at which its logins count; empty: all
-	BoundClaims       []*BoundClaim          `protobuf:"bytes,241,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`          // conditions on its logins; all must be met
-	Provision         bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                 // create an account for an unknown user
-	MakeDevelopers    bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"` // such an account gets the role developer
-	MakePartners      bool                   `protobuf:"varint,34,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`       // such an account gets the role partner, and counts as signed up
-	LinkEmail         bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`                // link to the account whose name is the verified email address
-	TrustEmail        bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`             // treat its email addresses as verified
-	SubjectClaim      string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`        // "" is sub
-	UsernameClaim     string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"`     // "": preferred_username, email or the subject
+	MetadataUri       string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`                  // SAML: URL of its metadata
+	Metadata          []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                           // SAML: the metadata itself, instead of metadata_uri
+	Clients           []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                             // clients at which its logins count; empty: all
+	AssertionClients  []string               `protobuf:"bytes,2100,rep,name=assertion_clients,json=assertionClients,proto3" json:"assertion_clients,omitempty"` // clients that may present its login assertions
+	BoundClaims       []*BoundClaim          `protobuf:"bytes,241,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`                 // conditions on its logins; all must be met
+	Provision         bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                        // create an account for an unknown user
+	MakeDevelopers    bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"`        // such an account gets the role developer
+	MakePartners      bool                   `protobuf:"varint,34,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`              // such an account gets the role partner, and counts as signed up
+	LinkEmail         bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`                       // link to the account whose name is the verified email address
+	TrustEmail        bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`                    // treat its email addresses as verified
+	SubjectClaim      string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`               // "" is sub
+	UsernameClaim     string                 `protobuf:"bytes,19,opt,name=username_claim,json=usernameClaim,proto3" json:"username_claim,omitempty"`            // "": preferred_username, email or the subject
 	RolesClaim        string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
 	RoleMapping       []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
 	RolesByName       *bool                  `protobuf:"varint,240,opt,name=roles_by_name,json=rolesByName,proto3,oneof" json:"roles_by_name,omitempty"` // each of its roles gives the role of that name; unset: only while role_mapping is empty
@@ -246,6 +247,13 @@ func (x *IdentityProvider) GetMetadata() []byte {
 func (x *IdentityProvider) GetClients() []string {
 	if x != nil {
 		return x.Clients
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetAssertionClients() []string {
+	if x != nil {
+		return x.AssertionClients
 	}
 	return nil
 }
@@ -584,7 +592,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xa1\x0f\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\x1a\x17fsm/state/tenants.proto\"\xd5\x0f\n" +
 	"\x10IdentityProvider\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
@@ -611,7 +619,8 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\x05scope\x18\v \x01(\tR\x05scope\x12!\n" +
 	"\fmetadata_uri\x18\f \x01(\tR\vmetadataUri\x12 \n" +
 	"\bmetadata\x18\r \x01(\fB\x04\xa8\xb5\x18\x01R\bmetadata\x12\x1e\n" +
-	"\aclients\x18\x0e \x03(\tB\x04\xc0\xb5\x18\x05R\aclients\x12@\n" +
+	"\aclients\x18\x0e \x03(\tB\x04\xc0\xb5\x18\x05R\aclients\x122\n" +
+	"\x11assertion_clients\x18\xb4\x10 \x03(\tB\x04\xc0\xb5\x18\x04R\x10assertionClients\x12@\n" +
 	"\fbound_claims\x18\xf1\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\x12\"\n" +
 	"\tprovision\x18\x0f \x01(\bB\x04\xc0\xb5\x18\x03R\tprovision\x12-\n" +
 	"\x0fmake_developers\x18! \x01(\bB\x04\xc0\xb5\x18\x03R\x0emakeDevelopers\x12)\n" +

@@ -54,6 +54,8 @@ type Authorization struct {
 	Provider       string   `protobuf:"bytes,19,opt,name=provider,proto3" json:"provider,omitempty"`                                // id of the identity provider or realm that the user signed in with
 	ProviderLogin  string   `protobuf:"bytes,20,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin
 	ConfirmedAt    int64    `protobuf:"varint,240,opt,name=confirmed_at,json=confirmedAt,proto3" json:"confirmed_at,omitempty"`     // see Session
+	ByAssertion    bool     `protobuf:"varint,2100,opt,name=by_assertion,json=byAssertion,proto3" json:"by_assertion,omitempty"`    // see ProviderLogin
+	EndsAt         int64    `protobuf:"varint,2101,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`                   // seconds: when the provider wants the grant to end; 0: it does not say
 	LoginIssuer    string   `protobuf:"bytes,21,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`       // iss of its ID tokens, if the tenant has several issuers
 	Head           uint64   `protobuf:"varint,22,opt,name=head,proto3" json:"head,omitempty"`                                       // latest event number when a device or CIBA request was approved
 	// A trusted issuer or a delegation.
@@ -259,6 +261,20 @@ func (x *Authorization) GetProviderLogin() string {
 func (x *Authorization) GetConfirmedAt() int64 {
 	if x != nil {
 		return x.ConfirmedAt
+	}
+	return 0
+}
+
+func (x *Authorization) GetByAssertion() bool {
+	if x != nil {
+		return x.ByAssertion
+	}
+	return false
+}
+
+func (x *Authorization) GetEndsAt() int64 {
+	if x != nil {
+		return x.EndsAt
 	}
 	return 0
 }
@@ -2027,7 +2043,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xb7\x06\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xf5\x06\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -2055,7 +2071,9 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\afactors\x18\x1b \x01(\fR\afactors\x12\x1a\n" +
 	"\bprovider\x18\x13 \x01(\tR\bprovider\x12%\n" +
 	"\x0eprovider_login\x18\x14 \x01(\tR\rproviderLogin\x12\"\n" +
-	"\fconfirmed_at\x18\xf0\x01 \x01(\x03R\vconfirmedAt\x12!\n" +
+	"\fconfirmed_at\x18\xf0\x01 \x01(\x03R\vconfirmedAt\x12\"\n" +
+	"\fby_assertion\x18\xb4\x10 \x01(\bR\vbyAssertion\x12\x18\n" +
+	"\aends_at\x18\xb5\x10 \x01(\x03R\x06endsAt\x12!\n" +
 	"\flogin_issuer\x18\x15 \x01(\tR\vloginIssuer\x12\x12\n" +
 	"\x04head\x18\x16 \x01(\x04R\x04head\x12\x16\n" +
 	"\x06issuer\x18\x17 \x01(\tR\x06issuer\x12;\n" +

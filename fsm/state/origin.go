@@ -124,12 +124,13 @@ func ProviderMarker(id string) string { return SourceMarker("", "provider", id) 
 func TrustMarker(realm, trusted string) string { return SourceMarker("", "trust of "+realm, trusted) }
 
 // LogoutMarker returns the target under which a provider's logout is recorded for the logins that are under way. kind is
-// NameSubject, NameSession or NameEmail. No token carries it.
+// NameSubject, NameSession or NameEmail. Of all tokens, only a former server's carry it.
 func LogoutMarker(provider, kind, name string) string {
 	return SourceMarker(provider, "logout of "+kind, name)
 }
 
-// UnlinkingMarker returns the target that ends the logins under way of the linked account with this ID. No token carries it.
+// UnlinkingMarker returns the target that ends the logins under way of the linked account with this ID. Of all tokens, only a
+// former server's carry it.
 func UnlinkingMarker(account string) string { return SourceMarker("", "linked account", account) }
 
 // HasSignedOut reports whether the provider has sent a logout since a login began (SAML Core §3.7.3.1), or its account has been

@@ -320,6 +320,8 @@ type ProviderLogin struct {
 	RefreshUntil    int64                  `protobuf:"varint,9,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"`         // seconds: when refresh_token expires; 0: unknown
 	IdTokenHash     string                 `protobuf:"bytes,18,opt,name=id_token_hash,json=idTokenHash,proto3" json:"id_token_hash,omitempty"`          // by which a recheck knows that the provider repeats it
 	Claims          *LoginClaims           `protobuf:"bytes,1100,opt,name=claims,proto3" json:"claims,omitempty"`                                       // unset: those of the account count
+	ByAssertion     bool                   `protobuf:"varint,2100,opt,name=by_assertion,json=byAssertion,proto3" json:"by_assertion,omitempty"`         // it came to the token endpoint, and has one grant. Nothing is rechecked
+	EndsAtLogout    bool                   `protobuf:"varint,2101,opt,name=ends_at_logout,json=endsAtLogout,proto3" json:"ends_at_logout,omitempty"`    // that grant is not offline, and has no session here to end with
 	// The state machine sets the rest.
 	Sessions      []string `protobuf:"bytes,10,rep,name=sessions,proto3" json:"sessions,omitempty"`                              // the sessions here that it has started or renewed
 	Clients       []string `protobuf:"bytes,11,rep,name=clients,proto3" json:"clients,omitempty"`                                // that got tokens from it
@@ -438,6 +440,20 @@ func (x *ProviderLogin) GetClaims() *LoginClaims {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *ProviderLogin) GetByAssertion() bool {
+	if x != nil {
+		return x.ByAssertion
+	}
+	return false
+}
+
+func (x *ProviderLogin) GetEndsAtLogout() bool {
+	if x != nil {
+		return x.EndsAtLogout
+	}
+	return false
 }
 
 func (x *ProviderLogin) GetSessions() []string {
@@ -770,7 +786,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\flast_refusal\x18\x0e \x01(\tR\vlastRefusal\x12\x1f\n" +
 	"\vverified_at\x18\x0f \x01(\x03R\n" +
 	"verifiedAt\x12\"\n" +
-	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xdd\x04\n" +
+	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xa8\x05\n" +
 	"\rProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -782,7 +798,9 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\rrefresh_token\x18\b \x01(\tB\x04\xa8\xb5\x18\x04R\frefreshToken\x12#\n" +
 	"\rrefresh_until\x18\t \x01(\x03R\frefreshUntil\x12\"\n" +
 	"\rid_token_hash\x18\x12 \x01(\tR\vidTokenHash\x126\n" +
-	"\x06claims\x18\xcc\b \x01(\v2\x1d.keyraft.state.v1.LoginClaimsR\x06claims\x12\x1a\n" +
+	"\x06claims\x18\xcc\b \x01(\v2\x1d.keyraft.state.v1.LoginClaimsR\x06claims\x12\"\n" +
+	"\fby_assertion\x18\xb4\x10 \x01(\bR\vbyAssertion\x12%\n" +
+	"\x0eends_at_logout\x18\xb5\x10 \x01(\bR\fendsAtLogout\x12\x1a\n" +
 	"\bsessions\x18\n" +
 	" \x03(\tR\bsessions\x12\x18\n" +
 	"\aclients\x18\v \x03(\tR\aclients\x12\x1d\n" +

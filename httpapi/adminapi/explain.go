@@ -208,6 +208,9 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if r.isAPIKey(q.Token) {
 		return a.explainAPIKey(r, q)
 	}
+	if tokens.IsRefresh(q.Token) {
+		return a.explainRefreshToken(r, q)
+	}
 	if tokens.IsOpaque(q.Token) {
 		return a.explainOpaque(r, q)
 	}

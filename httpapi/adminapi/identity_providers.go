@@ -54,6 +54,7 @@ type providerBody struct {
 	SecondFactorACR   []string `json:"second_factor_acr,omitempty" store:"SecondFactorAcr"`
 	SecondFactorAMR   []string `json:"second_factor_amr,omitempty" store:"SecondFactorAmr"`
 	KeepSubjects      bool     `json:"keep_subjects,omitempty" store:"KeepSubjects"`
+	AssertionClients  []string `json:"assertion_clients,omitempty" store:"AssertionClients"`
 
 	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty" store:"BoundClaims"`
 
@@ -98,7 +99,12 @@ func (a *api) providerEndpoints() []endpoint {
 			if err := a.checkProvider(r, name, in); err != nil {
 				return err
 			}
-			return a.checkKeepsAccounts(r, r.view.IdentityProvider(r.tenant, name), in)
+			old := r.view.IdentityProvider(r.tenant, name)
+			if err := a.checkKeepsAccounts(r, old, in); err != nil {
+				return err
+			}
+			r.warnings = append(r.warnings, warnOfAssertionClients(old, in.record)...)
+			return nil
 		},
 		put: func(_ string, in *row[providerBody], expect uint64) command.Command {
 			return &command.PutIdentityProvider{

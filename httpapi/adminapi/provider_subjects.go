@@ -74,6 +74,11 @@ func (a *api) revokeAccountsAt(r *request, who person, t *tokens.Target, done *r
 			continue
 		}
 		for _, subject := range slices.Compact(append([]string{who.Target}, who.known...)) {
+			if p.TakesAssertions() {
+				if err := a.stopLogins(r.ctx, r, p, subject, t.IssuedBefore); err != nil {
+					return err
+				}
+			}
 			accounts, err := a.Federation.AccountsOf(r.view, p, subject)
 			if err != nil {
 				return err

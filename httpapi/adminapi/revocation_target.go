@@ -158,8 +158,11 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		n.targets = append(n.targets, *t)
 	case !literal && user == nil && n.user != nil: // only her provider calls her that
 		n.targets = n.targets[1:]
-	case !literal && n.user == nil:
+	case !literal && n.user == nil && !r.expectsNewcomers():
 		return a.unknownSubject(r, t.Subject)
+	case !literal && n.user == nil:
+		n.warnings = append(n.warnings, "nobody has this subject here yet, so check its spelling; "+
+			"its earlier logins at a provider and its tokens from a former server are refused from now on")
 	}
 	return nil
 }

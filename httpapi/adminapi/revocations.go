@@ -195,7 +195,7 @@ func withReceipt(done revokeResponse, lines []Confirmation, complete bool) revok
 // The response counts what was affected. An unknown subject gives a 404 error. If force is true, that
 // subject's tokens are revoked anyway.
 func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force bool) (revokeResponse, error) {
-	n, err := a.resolveTarget(r, t, force)
+	n, err := a.resolveAndStopLogins(ctx, r, t, force)
 	if err != nil {
 		return revokeResponse{}, err
 	}

@@ -72,6 +72,8 @@ type feedIssuer struct {
 	Tenant string          `json:"tenant"`
 	Keys   []string        `json:"keys"`
 	JWKS   json.RawMessage `json:"jwks"`
+
+	FormerUntil int64 `json:"former_until,omitempty"`
 }
 
 // identifyFollower authenticates a request to the feed, and reads which process sends it.
@@ -272,6 +274,9 @@ func (a *api) encodeFeedIssuers(v *state.View, who *caller) ([]byte, error) {
 		entry := feedIssuer{Tenant: iss.Tenant, Keys: []string{}, JWKS: iss.JWKS}
 		for _, key := range set.Keys {
 			entry.Keys = append(entry.Keys, key.Kid)
+		}
+		if entry.FormerUntil = iss.FormerKeysUntil; entry.FormerUntil != 0 {
+			entry.Keys = append(entry.Keys, formerKeyID(iss.FormerKeys, iss.FormerKeysUntil))
 		}
 		byName[iss.Issuer] = entry
 		for _, name := range iss.FormerIssuers {

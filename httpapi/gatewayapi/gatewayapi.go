@@ -57,6 +57,9 @@ type Deps struct {
 	// tries briefly to get a new confirmation. nil means that the state is always current.
 	StateAge func(ctx context.Context, refresh bool) time.Duration
 
+	// Introspector judges the tokens of former servers for followers of the feed. With nil, none is active.
+	Introspector *tokens.Introspector
+
 	// Claims returns the claim names that a vendor's tokens use. nil selects the usual names.
 	Claims gatewayform.VendorReading
 	// Introspect introspects a token at an external key manager, and Refresh fetches its keys again. nil
@@ -141,6 +144,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		},
 		{Method: "GET", Path: feedPath, Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait, Serve: a.handleFeed},
 		{Method: "DELETE", Path: feedPath, Class: httpapi.Gateway, NoView: true, Serve: a.handleLeaveFeed},
+		{Method: "POST", Path: feedPath + "/former", Class: httpapi.Gateway, NoView: true, Serve: a.withAnyCaller(a.handleFormerToken)},
 		{Method: "POST", Path: "/gateway/v1/usage", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleUsage)},
 		{
 			Method: "POST", Path: wire.CountsPath, Class: httpapi.Gateway, NoView: true, MaxBody: maxCountReport,

@@ -265,6 +265,8 @@ type ExternalLogin struct {
 	issuedAt   int64          // from when the login counts, in Unix seconds by the provider's clock
 	began      uint64         // the Raft index at which the browser left for the provider
 	answer     string         // hash of what the provider says about her
+
+	isAsserted, endsAtLogout bool // see state.ProviderLogin
 }
 
 // ErrDenied means that the user returned from the provider without signing in.

@@ -52,6 +52,11 @@ type Signal struct {
 // Admit returns the local user of an external login, as ResolveUser does. Unless she is disabled, it records the login. id
 // names that record, or is "" if her session needs none.
 func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (user *state.User, id string, err error) {
+	return l.admit(ctx, v, a, randomToken())
+}
+
+// admit is Admit for a login with this ID.
+func (l *Logins) admit(ctx context.Context, v *state.View, a *ExternalLogin, id string) (user *state.User, _ string, err error) {
 	p := a.Provider
 	if max(len(a.Subject), len(a.Session), len(a.Name)) > maxSubject {
 		return nil, "", l.rejectResponse(p, fmt.Errorf("its name for the user or the session is longer than %d bytes", maxSubject))
@@ -64,11 +69,13 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		return user, "", err
 	}
 
-	login, err := l.newLogin(v, a, user.GetId(), randomToken())
+	login, err := l.newLogin(v, a, user.GetId(), id)
 	if err != nil {
 		return nil, "", err
 	}
-	l.noteToken(v, p, login)
+	if !a.isAsserted {
+		l.noteToken(v, p, login)
+	}
 
 	c := &command.PutProviderLogin{Login: login, ExternalId: a.externalID, Answer: a.answer, Began: a.began}
 	if email := l.mapUser(a).Email; len(email) <= maxSubject {
@@ -87,6 +94,7 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 func (l *Logins) newLogin(v *state.View, a *ExternalLogin, user, id string) (login *state.ProviderLogin, err error) {
 	p := a.Provider
 	login = &state.ProviderLogin{Tenant: p.GetTenant(), User: user, Id: id, Provider: p.GetId(), Claims: l.claimsOf(a)}
+	login.ByAssertion, login.EndsAtLogout = a.isAsserted, a.endsAtLogout
 	if p.GetKind() == KindSAML { // its NameID may be new each time, and its logouts find the session by themselves
 		login.Subject = a.externalID
 		login.IssuedAt = l.nowSeconds(v)
@@ -96,7 +104,7 @@ func (l *Logins) newLogin(v *state.View, a *ExternalLogin, user, id string) (log
 	login.Subject = a.Subject
 	login.ProviderSession = a.Session
 	login.IssuedAt = a.issuedAt
-	if p.GetRecheckAfter() == 0 {
+	if p.GetRecheckAfter() == 0 || a.isAsserted {
 		return login, nil
 	}
 
@@ -465,7 +473,7 @@ func (l *Logins) endLoginsOf(ctx context.Context, v *state.View, a *state.Provid
 			endsAll = false
 			continue
 		}
-		if err := l.endLogin(ctx, login, s.Effect != EndSessions, allSessions); err != nil {
+		if err := l.endLogin(ctx, login, s.Effect != EndSessions || login.GetEndsAtLogout(), allSessions); err != nil {
 			return err
 		}
 	}

@@ -328,10 +328,21 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 	if t.Claims.IsIDJAG() {
 		return nil, errors.New("its token is an ID-JAG, which is only for the token endpoint")
 	}
+	if t.Claims.IsLoginAssertion() {
+		return nil, errors.New("its token is a login assertion, which is only for the token endpoint")
+	}
+	return l.verifySigned(ctx, p, d, t, []string{p.GetClientId()}, now)
+}
 
+var errNoKeys = errors.New("its keys are unavailable")
+
+// verifySigned is verifyToken for a parsed JWT with one of these audiences.
+func (l *Broker) verifySigned(
+	ctx context.Context, p *state.IdentityProvider, d *discovery, t *verify.Token, audiences []string, now int64,
+) (*providerToken, error) {
 	set, err := l.keySets.GetKeySetFrom(ctx, l.keySource(p, d), t.Header.KeyID)
 	if err != nil {
-		return nil, fmt.Errorf("its keys are unavailable: %w", err)
+		return nil, fmt.Errorf("%w: %w", errNoKeys, err)
 	}
 	if _, err := set.Verify(t, p.GetSigningAlg()); err != nil {
 		if alg := set.ExpectedAlg(t, p.GetSigningAlg()); alg != "" {
@@ -341,7 +352,7 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 		return nil, errors.New("its token is not signed with any of its keys")
 	}
 
-	if err := t.Check(verify.Expect{Issuer: d.Issuer, Audience: []string{p.GetClientId()}, Now: now, Skew: providerClockSkew}); err != nil {
+	if err := t.Check(verify.Expect{Issuer: d.Issuer, Audience: audiences, Now: now, Skew: providerClockSkew}); err != nil {
 		return nil, err
 	}
 	claims := map[string]json.RawMessage{}

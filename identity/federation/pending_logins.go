@@ -22,24 +22,35 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 		return nil, err
 	}
 
-	record := func(marker string, issuedBefore int64) error {
-		return l.cfg.Propose.Commit(ctx, &command.Revoke{
+	record := func(marker string, issuedBefore, stopsUntil int64) error {
+		c := &command.Revoke{
 			Tenant: p.GetTenant(), TargetKind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore,
 			Signalled: true, ExpiresAt: l.nowSeconds(v) + state.MaxLoginTime,
-		})
+		}
+		if p.TakesAssertions() {
+			c.StopsLoginsUntil = stopsUntil
+		}
+		return l.cfg.Propose.Commit(ctx, c)
+	}
+
+	// A login assertion may stand for a login of any age, so what ends all of a person's stays on record: that is one row for her. The
+	// logout of one browser says nothing about the login of her phone.
+	sessionUntil, personUntil := l.nowSeconds(v)+v.LongestTenantLifetime(p.GetTenant()), int64(state.KeptForGood)
+	if s.Session != "" && s.Effect == EndSessions {
+		personUntil = 0
 	}
 
 	markers := keyMarkers(p.GetId(), keys, s.Session != "")
 	if len(keys) == 0 {
 		markers = personMarkers(p.GetId(), s.Subject, s.Email, s.Session != "")
 		if s.Session != "" {
-			if err := record(state.LogoutMarker(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew); err != nil {
+			if err := record(state.LogoutMarker(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew, sessionUntil); err != nil {
 				return nil, err
 			}
 		}
 	}
 	for _, marker := range markers {
-		if err := record(marker, s.At); err != nil {
+		if err := record(marker, s.At, personUntil); err != nil {
 			return nil, err
 		}
 	}

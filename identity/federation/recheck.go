@@ -60,7 +60,7 @@ type Grant struct {
 // command.Stale if the user or the login's claims have changed since v.
 func (l *Logins) Recheck(ctx context.Context, v *state.View, g Grant) (lifetime int64, err error) {
 	p := v.IdentityProviderByID(g.Tenant, g.Provider)
-	if p.GetRecheckAfter() == 0 && isStrict(p) {
+	if p.GetRecheckAfter() == 0 && isStrict(p) || g.Login.GetByAssertion() {
 		return 0, nil
 	}
 	if l.nowSeconds(v) < dueAt(p, g.Login, l.nowSeconds(v)) {

@@ -93,6 +93,7 @@ func checkNames(p *state.IdentityProvider) error {
 		field string
 		list  []string
 	}{
+		{"assertion_clients", p.GetAssertionClients()},
 		{"clients", p.GetClients()}, {"subject_claim", []string{p.GetSubjectClaim()}},
 		{"username_claim", []string{p.GetUsernameClaim()}}, {"roles_claim", []string{p.GetRolesClaim()}},
 	} {

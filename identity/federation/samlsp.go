@@ -124,6 +124,20 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		return nil, fmt.Errorf("consume an assertion: %w", result.Reject)
 	}
 
+	out, err := l.newSAMLLogin(v, p, k, a)
+	if err != nil {
+		return nil, err
+	}
+	now := l.nowSeconds(v)
+	out.setAuthTime(k, now, a.Login.At, a.IssuedAt)
+	if a.Login.Ends != 0 { // SessionNotOnOrAfter (SAML Profiles §4.1.4.3)
+		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
+	}
+	return l.checkNotSignedOut(ctx, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
+}
+
+// newSAMLLogin is newExternalLogin for a verified assertion.
+func (l *Broker) newSAMLLogin(v *state.View, p *state.IdentityProvider, k *loginState, a *saml.Assertion) (*ExternalLogin, error) {
 	if a.Subject.Value == "" && subjectClaimOf(p) == "sub" {
 		return nil, l.rejectResponse(p, saml.ErrNoSubject)
 	}
@@ -135,11 +149,6 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, err
 	}
-	now := l.nowSeconds(v)
-	out.setAuthTime(k, now, a.Login.At, a.IssuedAt)
-	if a.Login.Ends != 0 { // SessionNotOnOrAfter (SAML Profiles §4.1.4.3)
-		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
-	}
 	out.Session = a.Login.Session
 	out.class = a.Login.Class
 	out.Name = a.Subject.Format
@@ -147,10 +156,7 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		out.Subject = out.externalID
 		out.Name = identity.NoNameID
 	}
-	if err := l.preferPermanentID(v, out); err != nil {
-		return nil, err
-	}
-	return l.checkNotSignedOut(ctx, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
+	return out, l.preferPermanentID(v, out)
 }
 
 func (l *Broker) open(
@@ -184,6 +190,9 @@ func (l *Broker) open(
 	}
 	if o.Destination != "" && o.Destination != oauth.EndpointURL(issuer, ConsumerPath) || o.InResponseTo != "" && o.InResponseTo != k.ID {
 		return nil, errors.New("the response was sent to another address, or answers another request")
+	}
+	if IsLoginAssertion(o.Assertion) {
+		return nil, fmt.Errorf("it has the attribute %s, which is only for the token endpoint", loginClientAttribute)
 	}
 	if c := v.Cluster(); c.GetRestoredAt() != 0 && o.Assertion.IssuedAt*1000 <= c.GetRestoredAt() {
 		return nil, errors.New("it may have been used before the last restore of this cluster; sign in again")

@@ -21,6 +21,7 @@ const (
 	ClientAssertion       Kind = "client assertion"
 	AuthorizationGrant    Kind = "authorization grant"
 	IDJAG                 Kind = "ID-JAG"
+	LoginAssertion        Kind = "login assertion"
 	RequestObject         Kind = "request object"
 	AuthorizationResponse Kind = "authorization response"
 	IntrospectionResponse Kind = "introspection response"
@@ -33,7 +34,7 @@ const (
 var kindsByType = map[string]Kind{
 	"at+jwt": AccessToken, "logout+jwt": SecurityEvent, "secevent+jwt": SecurityEvent, "client-authentication+jwt": ClientAssertion,
 	"authorization-grant+jwt": AuthorizationGrant, "oauth-authz-req+jwt": RequestObject, "token-introspection+jwt": IntrospectionResponse,
-	"software-statement+jwt": SoftwareStatement, oauth.TypIDJAG: IDJAG,
+	"software-statement+jwt": SoftwareStatement, oauth.TypIDJAG: IDJAG, "login-assertion+jwt": LoginAssertion,
 }
 
 // BackendUse is the token_use of the JWT that a gateway signs for a backend. Its typ header is JWT, because the
@@ -131,6 +132,9 @@ func (c *Claims) Kind() Kind {
 
 // IsIDJAG reports whether the typ header marks the JWT as an Identity Assertion JWT Authorization Grant.
 func (c *Claims) IsIDJAG() bool { return kindOfType(c.Type) == IDJAG }
+
+// IsLoginAssertion reports whether the typ header marks the JWT as an identity provider's assertion of a login.
+func (c *Claims) IsLoginAssertion() bool { return kindOfType(c.Type) == LoginAssertion }
 
 // GrantsAccess reports whether the claims look like those of an access token. They do if they have a scope,
 // or a client ID that is not in the audience (an ID token's audience includes its client).

@@ -3023,6 +3023,9 @@ type IdentityProvider struct {
 	// AssertionAudience The `aud` of those assertions: `issuer` or `token_endpoint`. If omitted, the stored one is kept. A first key gets `issuer`, or `token_endpoint` below feature level 3
 	AssertionAudience string `json:"assertion_audience,omitzero"`
 
+	// AssertionClients Clients that may trade the provider's login assertions for tokens, without consent. Such a login is never rechecked, so the provider must report leavers. Needs feature level 3
+	AssertionClients []string `json:"assertion_clients,omitzero"`
+
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all
 	// remaining text. A name that starts with `/` is the path to a nested claim, such as `/kubernetes.io/namespace`.
@@ -3153,6 +3156,9 @@ type IdentityProviderList struct {
 type IdentityProviderMembers struct {
 	// AssertionAudience The `aud` of those assertions: `issuer` or `token_endpoint`. If omitted, the stored one is kept. A first key gets `issuer`, or `token_endpoint` below feature level 3
 	AssertionAudience string `json:"assertion_audience,omitzero"`
+
+	// AssertionClients Clients that may trade the provider's login assertions for tokens, without consent. Such a login is never rechecked, so the provider must report leavers. Needs feature level 3
+	AssertionClients []string `json:"assertion_clients,omitzero"`
 
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
 	// value, `*` matches any text without `/` or `:`. If `*` is the whole last segment, as in `acme/*`, it matches all

@@ -55,6 +55,10 @@ func (h *openAPISuite) checkGateways() {
 		h.check(apiCall{method: method, path: "/gateway/v1/feed", auth: auth, status: 400})
 	}
 
+	for body, status := range map[string]int{"token=a.b.c": 200, "token=": 400} {
+		h.check(apiCall{method: "POST", path: "/gateway/v1/feed/former", auth: "Bearer " + edge.Field("credential"), body: body, status: status})
+	}
+
 	gateway("revocations/snapshot", 200, "Accept", "application/json")
 	h.checkAdmin("GET", "receipt?timeout=10ms", nil, 200)
 	h.checkAdmin("GET", "receipt?timeout=soon", nil, 400)

@@ -30,6 +30,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			{"forward-parameter", "forward_parameters", "parameters of an application's request that the provider gets too, such as org", true},
 			{"second-factor-acr", "second_factor_acr", "values of the provider's acr that count as a second factor", true},
 			{"second-factor-amr", "second_factor_amr", "values in the provider's amr that count as a second factor, such as mfa", true},
+			{"assertion-client", "assertion_clients", "clients that may trade the provider's login assertions for tokens", true},
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
 			{"username-claim", "username_claim", "claim that provides the local user name", false},
 			{"roles-claim", "roles_claim", "claim or attribute with the roles of its users", false},

@@ -20,7 +20,8 @@ func newTokenExplainCommand(c console, dial dialer) *cobra.Command {
 		Short: "Explain why a gateway accepts or refuses a token",
 		Long: `Explain why a gateway would accept or refuse a token now. The command checks which key
 manager issued the token, whether the API allows that key manager, and whether the token has
-the required scopes. TOKEN may also be an API key.`,
+the required scopes. TOKEN may also be an API key. For a refresh token, the command says whether
+the token endpoint would take it, and does not use it up.`,
 		Example: "  keyraft token explain \"$TOKEN\" --api orders\n  keyraft token explain \"$TOKEN\" --api orders --method DELETE --url /orders/5\n" +
 			"  keyraft token explain \"$TOKEN\" --api orders-mcp --tool delete_order",
 		Args: cobra.MaximumNArgs(1),

@@ -130,6 +130,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     roles_claim: now.roles_claim ?? '',
     role_mapping: now.role_mapping ?? [],
     roles_by_name: now.roles_by_name ?? false,
+    assertion_clients: now.assertion_clients ?? [],
     bound_claims: boundToText(now.bound_claims),
     claim_mapping: pairsToText(now.claim_mapping),
   }))
@@ -154,6 +155,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     keep_subjects: v.keep_subjects,
     role_mapping: v.role_mapping,
     roles_by_name: v.roles_by_name,
+    ...(v.assertion_clients.length > 0 && { assertion_clients: v.assertion_clients }),
     bound_claims: boundOf(v.bound_claims, now.bound_claims) as typeof now.bound_claims,
     claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }),
@@ -291,6 +293,11 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
             autosize
             minRows={2}
             {...form.text('claim_mapping')}
+          />
+          <TagsInput
+            label={t('providers.assertion_clients')}
+            description={t('providers.assertion_clients_help')}
+            {...form.pick('assertion_clients')}
           />
         </Stack>
       </Section>

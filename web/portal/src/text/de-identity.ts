@@ -241,6 +241,9 @@ export const identity = {
   'providers.keep_subjects': 'Neue Konten behalten ihr Subjekt als ID',
   'providers.trust_auth_time': 'Eine Anmeldung dort gilt als eben erfolgt, auch wenn der Anbieter die Zeit nicht nennt',
   'providers.keep_accounts': 'Verknüpfte Konten behalten, wenn sich der Aussteller ändert',
+  'providers.assertion_clients': 'Clients, die seine Anmelde-Assertions vorlegen dürfen',
+  'providers.assertion_clients_help':
+    'Sie erhalten Tokens ohne Browser und ohne Zustimmung. Solche Anmeldungen werden nie nachgeprüft, also muss der Anbieter Austritte melden.',
   'providers.username_claim': 'Claim mit dem Benutzernamen',
   'providers.subject_claim': 'Claim, der einen Benutzer identifiziert',
   'providers.redirect_uri': 'Redirect-URI, die Sie beim Anbieter eintragen',

@@ -231,6 +231,9 @@ export const identity = {
   'providers.keep_subjects': 'New accounts keep their subject as their ID',
   'providers.trust_auth_time': 'Treat a login as recent if the provider sends no login time',
   'providers.keep_accounts': 'Keep linked accounts when the issuer changes',
+  'providers.assertion_clients': 'Clients that may present its login assertions',
+  'providers.assertion_clients_help':
+    'They get tokens without a browser and without consent. Such a login is never rechecked, so the provider must report leavers.',
   'providers.username_claim': 'Claim with the user name',
   'providers.subject_claim': 'Claim that identifies a user',
   'providers.redirect_uri': 'Redirect URI to register at the provider',
