@@ -74,7 +74,7 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 
 // readFormerClaims finds the client and the scopes in c, and reports whether it is an access token that can be honored.
 func readFormerClaims(c *verify.Claims) bool {
-	kind, stated := c.Kind(), c.StatedKind()
+	kind, stated, hasID := c.Kind(), c.StatedKind(), c.JTI != ""
 	c.DerivedFrom = nil
 	reading := verify.ClaimMapping{Reading: verify.Reading{
 		ClientClaims: []string{"azp", "cid", "appid", "client_id"}, ScopeClaims: []string{"scope", "scp"},
@@ -90,7 +90,7 @@ func readFormerClaims(c *verify.Claims) bool {
 	if otherKind && (stated == kind || !c.GrantsAccess()) {
 		return false
 	}
-	if kind == verify.Unknown && c.JTI == "" && !c.GrantsAccess() { // an ID token need not have any mark of its kind
+	if kind == verify.Unknown && !hasID && !c.GrantsAccess() { // an ID token need not have any mark of its kind
 		return false
 	}
 	return !c.Bound || c.JKT+c.X5T != ""
