@@ -56,9 +56,10 @@ func (c *Config) authorizeLogin(ctx context.Context, in *Input, login *federatio
 	if err != nil {
 		return err
 	}
-	isChanged := v.Tenant(in.Tenant.GetId()).GetGeneration() != in.Tenant.GetGeneration() || v.Epoch() != in.View.Epoch() ||
-		v.Client(in.Tenant.GetId(), in.Client.GetId()).GetGeneration() != in.Client.GetGeneration() ||
-		v.IsSuspended(in.Client) || v.IdentityProviderByID(in.Tenant.GetId(), login.Provider.GetId()).GetGeneration() != login.Provider.GetGeneration()
+	tenant := in.Tenant.GetId()
+	isChanged := v.Epoch() != in.View.Epoch() || v.Tenant(tenant).GetGeneration() != in.Tenant.GetGeneration() ||
+		v.Client(tenant, in.Client.GetId()).GetGeneration() != in.Client.GetGeneration() || v.IsSuspended(in.Client) ||
+		v.IdentityProviderByID(tenant, login.Provider.GetId()).GetGeneration() != login.Provider.GetGeneration()
 	if isChanged {
 		return command.Stale
 	}

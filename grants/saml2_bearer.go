@@ -106,7 +106,7 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 		return nil, err
 	}
 	if federation.IsLoginAssertion(a) {
-		return nil, oauth.InvalidGrant.With("it is a login assertion, which only a client among an identity provider's assertion_clients may present")
+		return nil, oauth.InvalidGrant.With("it is a login assertion, which only a provider's assertion_clients may present")
 	}
 
 	x.fields = a.Claims()

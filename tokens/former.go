@@ -174,7 +174,8 @@ func limitToRoles(v *state.View, user *state.User, scope string) string {
 // findAtProviders reports whether the token's client moves in by login assertions. Its subject is then one of that provider's, and no
 // name here. The token ends with that subject's logins, also while she has no account, and user is nil.
 func (h *ownToken) findAtProviders(v *state.View, client *state.Client, subject string) (user *state.User, isProviders bool, err error) {
-	providers := slices.DeleteFunc(v.IdentityProviders(h.tenant), func(p *state.IdentityProvider) bool { return !p.TakesAssertionsOf(client) })
+	isOthers := func(p *state.IdentityProvider) bool { return !p.TakesAssertionsOf(client) }
+	providers := slices.DeleteFunc(v.IdentityProviders(h.tenant), isOthers)
 	for _, p := range providers {
 		link := state.LinkedAccountID(p.GetId(), subject)
 		markers := []string{state.UnlinkingMarker(link), state.LogoutMarker(p.GetId(), state.NameSubject, subject)}
@@ -260,7 +261,9 @@ func (i *Introspector) FormerToken(v *state.View, token string) (s *Subject, ref
 
 // RewriteFormer returns the claims that an active token of a former server would have as one of ours, and its tenant. Those that mean
 // nothing to Keyraft stay as they are. For any other token, it returns nil. caller must be a gateway.
-func (i *Introspector) RewriteFormer(v *state.View, caller *Caller, token string) (claims map[string]json.RawMessage, tenant string, _ error) {
+func (i *Introspector) RewriteFormer(
+	v *state.View, caller *Caller, token string,
+) (claims map[string]json.RawMessage, tenant string, _ error) {
 	h, _, err := i.findFormer(v, token, nowUnix(i.cfg.Now, v))
 	if err != nil || h == nil || !caller.canSee(h) || !i.isActive(v, h) {
 		return nil, "", err

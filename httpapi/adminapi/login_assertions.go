@@ -15,8 +15,8 @@ import (
 func warnOfAssertionClients(old, next *state.IdentityProvider) (warnings []string) {
 	isNew := func(id string) bool { return !slices.Contains(old.GetAssertionClients(), id) }
 	if slices.ContainsFunc(next.GetAssertionClients(), isNew) {
-		warnings = append(warnings, "assertion_clients: a login by assertion is never rechecked, and lasts as long as its client's refresh "+
-			"tokens, so the provider must report leavers: by a revocation of their subject, by signals or by SCIM")
+		warnings = append(warnings, "assertion_clients: a login by assertion is never rechecked, and lasts as long as its client's "+
+			"refresh tokens, so the provider must report leavers: by a revocation of their subject, by signals or by SCIM")
 	}
 	for _, id := range next.GetAssertionClients() {
 		if !next.Serves(id) {

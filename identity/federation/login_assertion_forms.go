@@ -22,7 +22,8 @@ const (
 	loginClientAttribute = "keyraft_login_client"
 )
 
-var errOtherPresenter = oauth.InvalidGrant.With("the login assertion does not name this client; have its provider name the client that presents it")
+var errOtherPresenter = oauth.InvalidGrant.
+	With("the login assertion does not name this client; have its provider name the client that presents it")
 
 // Presenter is who presents a login assertion, and where.
 type Presenter struct {
@@ -119,7 +120,7 @@ func (l *Broker) VerifyLoginSAML(ctx context.Context, v *state.View, by Presente
 	case err != nil:
 		return nil, oauth.InvalidGrant.Withf("%s", err)
 	case !IsLoginAssertion(opened.Assertion):
-		return nil, oauth.InvalidGrant.Withf("it is no login assertion, since it lacks the attribute %s with the client's ID", loginClientAttribute)
+		return nil, oauth.InvalidGrant.Withf("it is no login assertion, since no attribute %s names the client", loginClientAttribute)
 	}
 	return l.readLoginSAML(v, by, p, opened.Assertion)
 }

@@ -53,12 +53,12 @@ func findAsserter(v *state.View, client *state.Client, kind, issuer string) (*st
 			refusal = oauth.InvalidGrant.Withf("this client may not present login assertions; ask the tenant's administrator to add it to "+
 				"the assertion_clients of the identity provider %s", p.GetName())
 		case !p.TakesAssertionsOf(client):
-			refusal = oauth.InvalidGrant.With("only an approved client may present login assertions; ask the tenant's administrator to approve it")
+			refusal = oauth.InvalidGrant.With("only an approved client may present login assertions; ask the tenant's administrator")
 		case cmp.Or(client.GetIdentityProvider(), p.GetName()) != p.GetName():
 			refusal = oauth.InvalidGrant.With("the users of this client sign in only at its identity_provider, which is another one")
 		case !p.Serves(client.GetId()):
-			refusal = oauth.InvalidGrant.Withf("logins at the identity provider %s do not count at this client; ask the tenant's administrator "+
-				"to add it to the provider's clients", p.GetName())
+			refusal = oauth.InvalidGrant.Withf("logins at the identity provider %s do not count at this client; ask the tenant's "+
+				"administrator to add it to the provider's clients", p.GetName())
 		default:
 			return p, nil
 		}
@@ -71,7 +71,7 @@ func (l *Broker) checkTimes(v *state.View, a *LoginAssertion, expires int64) err
 	now := l.nowSeconds(v)
 	switch {
 	case expires-a.signedAt > maxAssertionLife:
-		return oauth.InvalidGrant.Withf("a login assertion may be issued for %d seconds at most; shorten that at its provider", maxAssertionLife)
+		return oauth.InvalidGrant.Withf("a login assertion may last %d seconds at most; shorten that at its provider", maxAssertionLife)
 	case a.loginAt > a.signedAt+authTolerance:
 		return oauth.InvalidGrant.With("its time of authentication is after its time of issue; give both in seconds, by one clock")
 	case a.Ends != 0 && a.Ends <= now:
@@ -116,7 +116,7 @@ func (l *Logins) AdmitAssertion(ctx context.Context, v *state.View, a *LoginAsse
 		// Whoever has ended her logins in the meantime may have missed this one, or her new account.
 		return v, user, checkNotStopped(v, a, user)
 	}
-	return nil, nil, oauth.TemporarilyUnavailable.With("the user is being changed at the same time; send the request again").WithRetryAfter(1)
+	return nil, nil, oauth.TemporarilyUnavailable.With("the user is being changed at the same time; try again").WithRetryAfter(1)
 }
 
 // admitAssertion is one attempt of AdmitAssertion.

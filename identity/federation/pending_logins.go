@@ -44,7 +44,8 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 	if len(keys) == 0 {
 		markers = personMarkers(p.GetId(), s.Subject, s.Email, s.Session != "")
 		if s.Session != "" {
-			if err := record(state.LogoutMarker(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew, sessionUntil); err != nil {
+			marker := state.LogoutMarker(p.GetId(), state.NameSession, s.Session)
+			if err := record(marker, s.At+providerClockSkew, sessionUntil); err != nil {
 				return nil, err
 			}
 		}

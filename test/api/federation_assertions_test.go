@@ -167,7 +167,8 @@ func TestMalformedLoginAssertionsAreRefused(t *testing.T) {
 	}{
 		{object{"aud": "keyraft"}, "aud"}, {object{"iss": "https://other.example"}, "no enabled identity provider"},
 		{object{"client_id": nil}, "does not name this client"}, {object{"jti": nil}, "jti"}, {object{"iat": nil}, "iat"},
-		{object{"sub": nil}, "sub"}, {object{"iat": now, "exp": now + 301}, "300 seconds"}, {object{"iat": now - 400, "exp": now - 100}, "expired"},
+		{object{"sub": nil}, "sub"}, {object{"iat": now, "exp": now + 301}, "300 seconds"},
+		{object{"iat": now - 400, "exp": now - 100}, "expired"},
 		{object{"auth_time": now * 1000}, "in seconds"}, {object{"auth_time": "today"}, "auth_time"},
 		{object{"session_expiry": now - 1}, "session_expiry"}, {object{"session_expiry": 0}, "session_expiry"},
 		{object{"act": object{"sub": "clerk"}}, "act"}, {object{"cnf": object{"kid": "k"}}, "bound"},
@@ -192,7 +193,7 @@ func TestLoginAssertionFollowsTheRulesOfABrowserLogin(t *testing.T) {
 
 	now := time.Now().Unix()
 	heldBack := f.assertion(testproof.WithChanges(object{"iat": now - 30, "exp": now + 270}, buyer))
-	f.expectRefused(object{"org": "a", "auth_time": now}, "certain roles")
+	f.expectRefused(object{"org": "a", "iat": now, "exp": now + 300, "auth_time": now}, "certain roles")
 	assert.Contains(t, f.present(400, heldBack).Body, "fewer roles")
 
 	f.changeCorp(object{"clients": []string{"web"}})
@@ -201,7 +202,8 @@ func TestLoginAssertionFollowsTheRulesOfABrowserLogin(t *testing.T) {
 	f.expectRefused(testproof.WithChanges(object{"sub": "eve"}, buyer), "no account")
 	f.changeCorp(object{"provision": true})
 	f.Await(200, "PATCH", user, object{"second_factor": true})
-	f.expectRefused(object{"org": "a", "groups": []string{"buyers"}, "iat": now + 30, "exp": now + 300, "auth_time": now + 30}, "second factor")
+	later := time.Now().Unix() + 30
+	f.expectRefused(testproof.WithChanges(buyer, object{"iat": later, "exp": later + 60, "auth_time": later}), "second factor")
 }
 
 func TestLoginAssertionKeepsItsSubjectAndSecondFactor(t *testing.T) {
@@ -273,7 +275,8 @@ func TestEndingAPersonsLoginsRefusesTheirAssertions(t *testing.T) {
 		},
 		"event": func(f assertingFixture, _ string) { f.pushEvent(202, f.event("k1", sessionRevoked, nil)) },
 		"logout token": func(f assertingFixture, _ string) {
-			f.sendLogout(200, f.logoutToken("k1", object{"sub": "bob", "events": object{logoutEvent: object{}, "revoke_offline_access": true}}))
+			events := object{logoutEvent: object{}, "revoke_offline_access": true}
+			f.sendLogout(200, f.logoutToken("k1", object{"sub": "bob", "events": events}))
 		},
 		"account's deletion": func(f assertingFixture, user string) {
 			f.Await(204, "DELETE", "/admin/v1/users/"+user+"?purge=true", nil)
@@ -420,7 +423,8 @@ func TestLoginAssertionWorksOnceInACluster(t *testing.T) {
 				racers.Go(func() { answers[node] = send(node, "phone", assertion) })
 			}
 			racers.Wait()
-			assert.ElementsMatch(t, []int{200, 400, 400}, []int{answers[0].Status, answers[1].Status, answers[2].Status}, "%s: %v", name, answers)
+			statuses := []int{answers[0].Status, answers[1].Status, answers[2].Status}
+			assert.ElementsMatch(t, []int{200, 400, 400}, statuses, "%s: %v", name, answers)
 			for _, got := range answers {
 				if got.Status == 200 {
 					nodes[0].As("").Await(200, "POST", "/oauth2/token", refreshForm(got).Encode()+"&client_id=phone")

@@ -26,14 +26,16 @@ func newMovingIn(t *testing.T) *movingIn {
 	m := &movingIn{assertingFixture: newAssertingFixture(t, object{"assertion_clients": []string{"phone", "shop"}}), key: testproof.New(t)}
 	m.createMachine("shop", object{"scope": "read", "resources": []string{"https://orders.example", "https://pay.example"}})
 	m.service = m.As("Bearer " + text(m.create("gateways", object{"name": "orders", "revocations_only": true}), "credential"))
-	m.Expect(200, "PATCH", defaultTenant, object{"former_keys": json.RawMessage(m.key.JWKS(t, "k1")), "former_keys_until": time.Now().Unix() + 3600})
+	keys := json.RawMessage(m.key.JWKS(t, "k1"))
+	m.Expect(200, "PATCH", defaultTenant, object{"former_keys": keys, "former_keys_until": time.Now().Unix() + 3600})
 	return m
 }
 
 func (m *movingIn) tokenOf(subject string) string {
 	now := time.Now().Unix()
 	return m.key.Sign(m.t, object{"alg": "ES256", "kid": "k1", "typ": "at+jwt"}, object{
-		"iss": m.issuer, "sub": subject, "client_id": "phone", "aud": m.issuer, "scope": "read", "jti": subject, "iat": now - 60, "exp": now + 600,
+		"iss": m.issuer, "sub": subject, "client_id": "phone", "aud": m.issuer, "scope": "read", "jti": subject,
+		"iat": now - 60, "exp": now + 600,
 	})
 }
 

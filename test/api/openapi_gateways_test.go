@@ -56,7 +56,8 @@ func (h *openAPISuite) checkGateways() {
 	}
 
 	for body, status := range map[string]int{"token=a.b.c": 200, "token=": 400} {
-		h.check(apiCall{method: "POST", path: "/gateway/v1/feed/former", auth: "Bearer " + edge.Field("credential"), body: body, status: status})
+		auth := "Bearer " + edge.Field("credential")
+		h.check(apiCall{method: "POST", path: "/gateway/v1/feed/former", auth: auth, body: body, status: status})
 	}
 
 	gateway("revocations/snapshot", 200, "Accept", "application/json")

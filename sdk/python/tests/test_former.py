@@ -37,7 +37,8 @@ class Request(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if "cursor=" in self.path:
             self.server.stopping.wait()
-        self.reply(200, VECTORS["response"])
+        else:
+            self.reply(200, VECTORS["response"])
 
     def do_POST(self) -> None:
         [token] = parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode())["token"]

@@ -39,11 +39,15 @@ func TestAProvidersClientSettingsPassThroughFlagsExportAndApply(t *testing.T) {
 	expectFields(t, o, "identity-providers/corp", `"assertion_audience":"token_endpoint"`)
 
 	run(strings.Fields("identity-provider update corp --assertion-audience issuer --auth-method client_secret_post --local-logout")...)
+	run(strings.Fields("identity-provider update corp --assertion-client phone --assertion-client web")...)
+	expectFields(t, o, "identity-providers/corp", `"assertion_clients":["phone","web"]`)
 	exported := run("export", "--kind", "IdentityProvider")
+	assert.Contains(t, exported, "assertion_clients:")
 	for _, member := range []string{"assertion_audience: issuer", "token_endpoint_auth_method: client_secret_post", "local_logout: true"} {
 		assert.Contains(t, exported, member)
 	}
 
 	apply("")
 	expectFields(t, o, "identity-providers/corp", `"assertion_audience":"issuer"`, "!local_logout", "!token_endpoint_auth_method")
+	expectFields(t, o, "identity-providers/corp", "!assertion_clients")
 }

@@ -40,7 +40,8 @@ final class FormerDecoder {
 
         static Mono<Jwt> decode(Follower follower, ReactiveJwtDecoder decoder, String token) {
             if (decoder instanceof SupplierReactiveJwtDecoder) {
-                return FormerDecoder.<Mono<ReactiveJwtDecoder>>readField(decoder, "jwtDecoderMono").flatMap(d -> decode(follower, d, token));
+                return FormerDecoder.<Mono<ReactiveJwtDecoder>>readField(decoder, "jwtDecoderMono")
+                        .flatMap(supplied -> decode(follower, supplied, token));
             }
             if (decoder instanceof NimbusReactiveJwtDecoder) {
                 return Mono.fromCallable(() -> askAndValidate(follower, decoder, token)).subscribeOn(Schedulers.boundedElastic());

@@ -14,6 +14,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -37,14 +38,14 @@ import reactor.core.publisher.Flux;
 
 class FormerTokensTest {
     @AutoClose final ScriptedNode node = new ScriptedNode();
-    @AutoClose final AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
+    final AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
     JsonNode vectors;
 
     /** Decoders of the classes that Spring Boot makes. They have no key. */
     static class Decoders {
         static OAuth2TokenValidator<Jwt> validator() {
-            return JwtValidators.createDefaultWithValidators(
-                    new JwtIssuerValidator(Tokens.ISSUER), new JwtAudienceValidator("https://orders.example"), new JwtTypeValidator("at+jwt"));
+            return JwtValidators.createDefaultWithValidators(new JwtIssuerValidator(Tokens.ISSUER),
+                    new JwtAudienceValidator("https://orders.example"), new JwtTypeValidator("at+jwt"));
         }
 
         @Bean
@@ -70,6 +71,11 @@ class FormerTokensTest {
                 Map.of("keyraft.nodes[0]", node.url(), "keyraft.credential-file", node.credentialFile.toString())));
         context.register(Decoders.class, KeyraftAutoConfiguration.class);
         context.refresh();
+    }
+
+    @AfterEach
+    void stop() {
+        context.close(); // while the node still answers
     }
 
     static String tokenOf(JsonNode vector) {
