@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tenants/outage"
@@ -87,13 +88,13 @@ func (x *assertion) isUncontested(v *state.View) bool {
 	if x.sub != x.subject { // it is qualified by the issuer's name
 		return true
 	}
-	tenant, isReserved := x.issuer.GetTenant(), x.issuer.BindsSubject(x.subject)
+	tenant, isReserved := x.issuer.GetTenant(), identity.BindsSubject(x.issuer, x.subject)
 	if !isReserved && slices.ContainsFunc(v.KeyManagers(tenant), (*state.KeyManager).AllowsExchange) {
 		return false
 	}
 
 	return !slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
 		rival := !other.GetMapToUser() && !v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName())
-		return rival && (!isReserved || other.BindsSubject(x.subject))
+		return rival && (!isReserved || identity.BindsSubject(other, x.subject))
 	})
 }

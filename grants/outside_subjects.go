@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -73,11 +74,11 @@ func errLocalSubject(code oauth.Code) error {
 // has not used it yet. Otherwise an issuer could take the name of somebody else's workload by asking first.
 func (x *assertion) isReserved(v *state.View) bool {
 	tenant := x.issuer.GetTenant()
-	return !x.issuer.BindsSubject(x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
+	return !identity.BindsSubject(x.issuer, x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
 		if other.GetMapToUser() || v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName()) {
 			return false
 		}
-		return other.BindsSubject(x.subject)
+		return identity.BindsSubject(other, x.subject)
 	})
 }
 

@@ -1,7 +1,10 @@
 package identity
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -68,9 +71,24 @@ func findSubjectHolder(v *state.View, p *state.IdentityProvider, subject string)
 	}
 
 	for _, i := range v.TrustedIssuers(tenant) {
-		if owner == "" && !i.GetMapToUser() && i.BindsSubject(subject) && !v.SharesWithProvider(tenant, p.SubjectOwner(), i.RecordName()) {
+		if owner == "" && !i.GetMapToUser() && BindsSubject(i, subject) && !v.SharesWithProvider(tenant, p.SubjectOwner(), i.RecordName()) {
 			return "the trusted issuer " + i.RecordName() + ", whose bound_claims name it", nil
 		}
 	}
 	return "", nil
+}
+
+// BindsSubject reports whether the bound_claims of i, or of one of its client rules, name this subject by a pattern
+// that does not match all.
+func BindsSubject(i *state.TrustedIssuer, subject string) bool {
+	claim := cmp.Or(i.GetSubjectClaim(), "sub")
+	value, _ := json.Marshal(subject) // a string always encodes
+	conditions := slices.Clip(i.GetBoundClaims())
+	for _, rule := range i.GetClientMapping() {
+		conditions = append(conditions, rule.GetBoundClaims()...)
+	}
+	return slices.ContainsFunc(conditions, func(b *state.BoundClaim) bool {
+		patterns := slices.DeleteFunc(slices.Clone(b.GetPatterns()), func(p string) bool { return strings.Trim(p, "*") == "" })
+		return b.GetName() == claim && oauth.ClaimMatches(map[string]json.RawMessage{claim: value}, claim, patterns)
+	})
 }

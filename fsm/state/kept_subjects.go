@@ -2,11 +2,8 @@ package state
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
-
-	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // With keep_subjects, a user's ID is her subject at a provider. That sub then belongs to the provider as a workload's does to its
@@ -60,19 +57,4 @@ func (v *View) MayKeepSubject(tenant, owner, holder string, wasDeleted bool) boo
 		return v.ownsNamespace(tenant, holder, namespace)
 	}
 	return v.SharesWithProvider(tenant, owner, holder)
-}
-
-// BindsSubject reports whether the bound_claims of i, or of one of its client rules, name this subject by a pattern
-// that does not match all.
-func (i *TrustedIssuer) BindsSubject(subject string) bool {
-	claim := cmp.Or(i.GetSubjectClaim(), "sub")
-	value, _ := json.Marshal(subject) // a string always encodes
-	conditions := slices.Clip(i.GetBoundClaims())
-	for _, rule := range i.GetClientMapping() {
-		conditions = append(conditions, rule.GetBoundClaims()...)
-	}
-	return slices.ContainsFunc(conditions, func(b *BoundClaim) bool {
-		patterns := slices.DeleteFunc(slices.Clone(b.GetPatterns()), func(p string) bool { return strings.Trim(p, "*") == "" })
-		return b.GetName() == claim && oauth.ClaimMatches(map[string]json.RawMessage{claim: value}, claim, patterns)
-	})
 }

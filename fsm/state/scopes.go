@@ -71,7 +71,8 @@ func (v *View) KnowsScope(t *Tenant, name string) bool {
 // AllowsUnregistered reports whether the tenant has the scope even without a record: it is built in or matches one
 // of the scope_patterns, or the tenant does not refuse unknown scopes.
 func (v *View) AllowsUnregistered(t *Tenant, name string) bool {
-	isBuiltIn := oauth.IsBuiltInScope(name) && (name != oauth.ScopeRead || v.hasReaders()) || name == oauth.ScopeRevoke && v.Counters().Level >= 3
+	isBuiltIn := oauth.IsBuiltInScope(name) && (name != oauth.ScopeRead || v.hasReaders()) ||
+		name == oauth.ScopeRevoke && v.Counters().Level >= 3
 	return !t.GetSettings().GetRefuseUnknownScopes() || isBuiltIn || v.MatchesScopePattern(t, name)
 }
 

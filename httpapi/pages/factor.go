@@ -130,7 +130,8 @@ func (x *pageRequest) loginOfFlow(r *state.AuthorizationRequest, user *state.Use
 
 // loginOfSession returns the login of a session that must step up.
 func (x *pageRequest) loginOfSession(l authorize.CurrentLogin) *partialLogin {
-	return &partialLogin{l.User, l.Session.GetAmr(), l.Session.GetIdentityProvider(), l.Describe(), x.p.Engine.IsLoginRecent(x.view, l.Session)}
+	s := l.Session
+	return &partialLogin{l.User, s.GetAmr(), s.GetIdentityProvider(), l.Describe(), x.p.Engine.IsLoginRecent(x.view, s)}
 }
 
 // asUserOf returns the context in which the user of l changes her own account.

@@ -280,7 +280,8 @@ func TestALogoutGoesStraightToTheNamedProvider(t *testing.T) {
 	t.Parallel()
 	f := newNamedFixture(t, nil)
 	tokens := f.tokensAfter(f.answer(f.Open(t, authorizePath()), nil))
-	logout := "/oauth2/logout?" + newForm("id_token_hint", text(tokens, "id_token"), "post_logout_redirect_uri", "https://app.example/bye").Encode()
+	params := newForm("id_token_hint", text(tokens, "id_token"), "post_logout_redirect_uri", "https://app.example/bye")
+	logout := "/oauth2/logout?" + params.Encode()
 
 	for range 2 { // the second finds no session here, but the provider may have one
 		away := f.Open(t, logout)

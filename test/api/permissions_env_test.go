@@ -363,6 +363,7 @@ var statesBeforeDecisions = map[string]string{
 var fixedObjects = map[string]string{
 	"/scim/v2/Users": "x", "/scim/v2/Groups": "x", "/scim/v2/Schemas": "x", "/scim/v2/ResourceTypes": "User",
 	"/admin/v1/cluster/members": "none", "/admin/v1/cluster/keys": "code", "/login/callback": "none", "/login/ended": "none",
+	"/device":                     "none",
 	"/signals/identity-providers": "none", "/signals/key-managers": "none",
 	"/portal/assets/{build}": "index.js", "/portal": "a", "/portal/{a}": "b", "/portal/{a}/{b}": "c", "/portal/{a}/{b}/{c}": "d",
 }
