@@ -74,7 +74,8 @@ func errLocalSubject(code oauth.Code) error {
 // has not used it yet. Otherwise an issuer could take the name of somebody else's workload by asking first.
 func (x *assertion) isReserved(v *state.View) bool {
 	tenant := x.issuer.GetTenant()
-	return !identity.BindsSubject(x.issuer, x.subject) && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
+	isOwn := identity.BindsSubject(x.issuer, x.subject)
+	return !isOwn && slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
 		if other.GetMapToUser() || v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName()) {
 			return false
 		}
