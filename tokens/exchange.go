@@ -46,7 +46,7 @@ func (i *Introspector) ExpiredJWT(v *state.View, token string) (*TokenInfo, erro
 	if _, ok, err := i.findJWT(v, "", token, t.Claims.IssuedAt, found); err != nil || !ok || !i.isActive(v, &found.token) {
 		return nil, err
 	}
-	return &TokenInfo{Tenant: found.token.tenant, Claims: found.token.claims, Login: loginOf(t.Claims.Raw)}, nil
+	return &TokenInfo{Tenant: found.token.tenant, Claims: found.token.claims, Login: found.token.login}, nil
 }
 
 // findIDToken verifies an ID token of the tenant that expires after at (Unix seconds), and returns its claims, or nil. It

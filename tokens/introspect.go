@@ -321,16 +321,13 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 		return nil, isOwn, err
 	}
 
-	if g.token.claims.More {
-		g.token.login = loginOf(g.token.claims.Raw)
-	}
 	g.left = g.token.claims.Expires - now
 	i.seen.Store(digest, g)
 	return &g.token, true, nil
 }
 
 // findToRevoke is findToken for a token that is about to be revoked, which may be a former server's. It also finds an
-// expired one that IsRevocable. It does not cache a JWT, and it leaves out the JWT's login claims.
+// expired one that IsRevocable. It does not cache a JWT.
 func (i *Introspector) findToRevoke(v *state.View, tenant, token string) (*ownToken, error) {
 	if _, isCached := i.seen.Load(i.seen.digestOf(token)); isCached || IsOpaque(token) {
 		if h, err := i.findToken(v, token); h != nil || err != nil {
@@ -374,7 +371,7 @@ func (i *Introspector) isEntryCurrent(v *state.View, g *cacheEntry) (bool, error
 
 // findJWT verifies a JWT into g. If no tenant has its issuer, it tries the keys of the tenant orElse, which may get that host back.
 func (i *Introspector) findJWT(v *state.View, orElse, token string, now int64, g *cacheEntry) (isOwn, isValid bool, err error) {
-	t, err := verify.Parse(token)
+	t, err := verify.ParseWithOthers(token)
 	if err != nil {
 		return false, false, nil // a bad token is inactive, never an error
 	}
@@ -396,7 +393,7 @@ func (i *Introspector) findJWT(v *state.View, orElse, token string, now int64, g
 	if t.Check(verify.Expect{Type: oauth.TypAccessToken, Own: true, Now: now}) != nil || now >= t.Claims.Expires {
 		return true, false, nil
 	}
-	g.token = ownToken{tenant: tenant, claims: t.Claims}
+	g.token = ownToken{tenant: tenant, claims: t.Claims, login: readLogin(t.Others)}
 	g.size = len(t.Claims.Raw)
 	return true, true, nil
 }

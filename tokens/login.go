@@ -1,13 +1,12 @@
 package tokens
 
 import (
-	"encoding/json"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // Login holds an access token's auth_time, acr and amr claims (RFC 9068 §2.2.1), its act claim (RFC 8693
@@ -17,6 +16,7 @@ type Login struct {
 	ACR          string
 	AMR          []string
 	Act, Details []byte // JSON
+	MayAct       []byte // JSON (RFC 8693 §4.4); it is only read
 
 	userinfo []string
 	custom   []byte // custom claims as a JSON object
@@ -55,40 +55,43 @@ func (l *Login) appendFields(dst []byte) []byte {
 
 // loginOf extracts the authentication and delegation claims from a JWT payload that this cluster signed.
 func loginOf(payload string) Login {
-	var m struct {
-		AuthTime int64           `json:"auth_time"`
-		ACR      string          `json:"acr"`
-		AMR      []string        `json:"amr"`
-		Act      json.RawMessage `json:"act"`
-		Details  json.RawMessage `json:"authorization_details"`
-		Userinfo []string        `json:"userinfo_claims"`
-		Outage   bool            `json:"outage"`
-	}
-	if json.Unmarshal([]byte(payload), &m) != nil {
-		return Login{} // local tokens never use other types for these claims
-	}
-	return Login{m.AuthTime, m.ACR, m.AMR, m.Act, m.Details, m.Userinfo, customOf(payload), m.Outage}
+	members, _ := verify.Members(payload) // this cluster signs no other syntax
+	return readLogin(members)
 }
 
-// customOf returns the payload's custom claims as a JSON object sorted by name, or nil if there are
-// none.
-func customOf(payload string) []byte {
-	var all map[string]json.RawMessage
-	if json.Unmarshal([]byte(payload), &all) != nil {
-		return nil
+// readLogin is loginOf for the members of a payload. Those that verify.Claims holds may be missing.
+func readLogin(members []verify.Member) (l Login) {
+	isWSO2 := slices.ContainsFunc(members, func(m verify.Member) bool { return m.Name == "aut" })
+	var custom []Claim
+	for _, m := range members {
+		switch m.Name { // this cluster never uses other types for these claims
+		case "auth_time":
+			l.AuthTime, _ = strconv.ParseInt(m.Value, 10, 64)
+		case "acr":
+			l.ACR, _ = m.Text()
+		case "amr":
+			l.AMR, _ = m.Texts()
+		case "act":
+			l.Act = []byte(m.Value)
+		case "may_act":
+			l.MayAct = []byte(m.Value)
+		case "authorization_details":
+			l.Details = []byte(m.Value)
+		case "userinfo_claims":
+			l.userinfo, _ = m.Texts()
+		case "outage":
+			l.outage = m.Value == "true"
+		default:
+			fromRule := m.Name == "typ" || m.Name == "azp" && !isWSO2
+			if fromRule || m.Name == "key_type" || !oauth.ReservedClaim(strings.ToLower(m.Name)) {
+				custom = append(custom, Claim{m.Name, []byte(m.Value)})
+			}
+		}
 	}
 
-	wso2 := all["aut"] != nil
-	maps.DeleteFunc(all, func(name string, _ json.RawMessage) bool {
-		fromRule := name == "typ" || name == "azp" && !wso2
-		return !fromRule && name != "key_type" && oauth.ReservedClaim(strings.ToLower(name))
-	})
-
-	var members []Claim
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		members = append(members, Claim{name, all[name]})
-	}
-	return AppendObject(nil, members)
+	slices.SortFunc(custom, func(a, b Claim) int { return strings.Compare(a.Name, b.Name) })
+	l.custom = AppendObject(nil, custom)
+	return l
 }
 
 // appendConfirmation appends the cnf claim for a DPoP key (jkt) or certificate (x5t) thumbprint, if any.

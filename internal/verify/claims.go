@@ -70,7 +70,7 @@ func (s *scanner) readClaims(c *Claims) bool {
 	return s.readObject(func(name string) bool {
 		if s.peek() == 'n' && !isDateClaim(name) {
 			c.More = true
-			return s.checkCase(name, claimNames) && s.skipValue()
+			return s.checkCase(name, claimNames) && s.skipOther(name)
 		}
 
 		switch name {
@@ -108,7 +108,7 @@ func (s *scanner) readClaims(c *Claims) bool {
 			return s.readPrivateClaim(&c.Application)
 		default:
 			c.More = true
-			return s.checkCase(name, claimNames) && s.skipValue()
+			return s.checkCase(name, claimNames) && s.skipOther(name)
 		}
 	})
 }
@@ -201,6 +201,10 @@ func (s *scanner) readConfirmation(c *Claims) bool {
 func (s *scanner) readDerivedFrom(c *Claims) bool {
 	if s.peek() != '[' {
 		return s.skipValue()
+	}
+	list, _, _ := strings.Cut(s.text[s.at:], "]")
+	if commas := strings.Count(list, ","); commas > 0 { // one allocation, whatever the length of the chain
+		c.DerivedFrom = make([]string, 0, min(commas+1, MaxDerivedFrom))
 	}
 	return s.readArray(func(int) bool {
 		var source string

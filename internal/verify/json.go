@@ -24,6 +24,53 @@ type scanner struct {
 	depth int
 	names []string // members of all open objects, outermost first
 	why   string
+
+	keepsOthers bool
+	others      []Member // see skipOther
+}
+
+// Member is a member of a JSON object. Both strings share memory with the object's text.
+type Member struct {
+	Name  string
+	Value string // JSON
+}
+
+// Members returns the members of a JSON object. ok is false unless Parse would accept it as a payload's syntax.
+func Members(object string) (members []Member, ok bool) {
+	var names [8]string
+	s := scanner{text: object, names: names[:0], keepsOthers: true}
+	ok = s.readDocument(func() bool { return s.readObject(s.skipOther) })
+	return s.others, ok
+}
+
+// Text returns the member's value if that is a string.
+func (m Member) Text() (text string, ok bool) {
+	s := scanner{text: m.Value}
+	return s.readString()
+}
+
+// Texts returns the member's value if that is an array of strings.
+func (m Member) Texts() (texts []string, ok bool) {
+	s := scanner{text: m.Value}
+	ok = s.readArray(func(int) bool {
+		text, ok := s.readString()
+		texts = append(texts, text)
+		return ok
+	})
+	return texts, ok
+}
+
+// skipOther is skipValue for the member with this name. It notes the member if the caller has asked for that.
+func (s *scanner) skipOther(name string) bool {
+	s.skipSpace()
+	start := s.at
+	if !s.skipValue() {
+		return false
+	}
+	if s.keepsOthers {
+		s.others = append(slices.Grow(s.others, max(4-len(s.others), 0)), Member{name, s.text[start:s.at]})
+	}
+	return true
 }
 
 // IsReadableValue reports whether Parse accepts the JSON text as a value inside depth objects and arrays.
@@ -163,12 +210,14 @@ func (s *scanner) readString() (string, bool) {
 	if !s.acceptByte('"') {
 		return "", s.fail("a string was expected")
 	}
-	for start := s.at; s.at < len(s.text); s.at++ {
-		switch c := s.text[s.at]; {
+	start := s.at
+	for i, c := range []byte(s.text[start:]) {
+		switch {
 		case c == '"':
-			s.at++
-			return s.text[start : s.at-1], true
+			s.at = start + i + 1
+			return s.text[start : start+i], true
 		case c == '\\':
+			s.at = start + i
 			return s.readEscapedString(start)
 		case c < 0x20:
 			return "", s.fail("a string holds a control character")

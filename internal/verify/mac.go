@@ -11,7 +11,7 @@ const HS256 = "HS256"
 
 // ParseMAC parses a JWT signed with a client secret (HS256 only). It does not verify the signature.
 func ParseMAC(token string) (*Token, error) {
-	return parse(token, MaxSize, func(alg string) bool { return alg == HS256 })
+	return parse(token, MaxSize, func(alg string) bool { return alg == HS256 }, false)
 }
 
 // VerifyMAC checks the signature of a token from ParseMAC, in constant time.

@@ -71,8 +71,8 @@ func (c *Claims) hasTarget(kind, target string) bool {
 		return true
 	}
 	return slices.ContainsFunc(c.DerivedFrom, func(source string) bool {
-		k, t, _ := strings.Cut(source, ":")
-		return k == kind && t == target
+		return len(source) == len(kind)+1+len(target) && source[len(kind)] == ':' &&
+			source[len(kind)+1:] == target && source[:len(kind)] == kind
 	})
 }
 
@@ -83,6 +83,8 @@ const MaxDerivedFrom = 64
 // InheritTargets makes revocations of the source token also apply to c, by adding the source's IDs to
 // c.DerivedFrom. That includes its signing key, whose thief could otherwise exchange a forged token for a real one.
 func (c *Claims) InheritTargets(source *Claims) {
+	const usualGrowth = 16 // by the source's own claims, and by what the new token rests on
+	c.DerivedFrom = slices.Grow(c.DerivedFrom, len(source.DerivedFrom)+usualGrowth)
 	ForEachTarget(source, func(kind, target string) bool {
 		switch kind {
 		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession, KindKey, KindAPIKey:

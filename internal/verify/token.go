@@ -50,6 +50,7 @@ var encoding = base64.RawURLEncoding.Strict()
 type Token struct {
 	Header Header
 	Claims Claims
+	Others []Member // the claims that Claims has no field for; only ParseWithOthers sets them
 
 	signed    string // header "." payload, as sent: what the signature covers
 	signature []byte
@@ -67,17 +68,22 @@ type Header struct {
 
 // Parse reads a compact JWS and checks its form, not its signature. Every error
 // wraps ErrMalformed.
-func Parse(token string) (*Token, error) { return parse(token, MaxSize, knownAlg) }
+func Parse(token string) (*Token, error) { return parse(token, MaxSize, knownAlg, false) }
+
+// ParseWithOthers is Parse for a caller that needs further claims, and would otherwise read the payload again.
+func ParseWithOthers(token string) (*Token, error) { return parse(token, MaxSize, knownAlg, true) }
 
 // ParseUpTo is Parse for a token that may have more than MaxSize bytes, because it comes straight from its issuer.
-func ParseUpTo(token string, maxSize int) (*Token, error) { return parse(token, maxSize, knownAlg) }
+func ParseUpTo(token string, maxSize int) (*Token, error) {
+	return parse(token, maxSize, knownAlg, false)
+}
 
 // ParseAnyAlgorithm is Parse for a token that its own server will check, so that it may have an algorithm that this package lacks.
 func ParseAnyAlgorithm(token string) (*Token, error) {
-	return parse(token, MaxSize, func(alg string) bool { return alg != "" })
+	return parse(token, MaxSize, func(alg string) bool { return alg != "" }, false)
 }
 
-func parse(token string, maxSize int, accepts func(alg string) bool) (*Token, error) {
+func parse(token string, maxSize int, accepts func(alg string) bool, keepsOthers bool) (*Token, error) {
 	header, payload, t, err := decodeParts(token, maxSize)
 	if err != nil {
 		return nil, err
@@ -90,7 +96,7 @@ func parse(token string, maxSize int, accepts func(alg string) bool) (*Token, er
 	if !accepts(t.Header.Alg) {
 		return nil, fmt.Errorf("%w: header: %w", ErrMalformed, algError(t.Header.Alg))
 	}
-	s = scanner{text: payload, names: names[:0]}
+	s = scanner{text: payload, names: names[:0], keepsOthers: keepsOthers}
 	if !s.readDocument(func() bool { return s.readClaims(&t.Claims) }) {
 		return nil, fmt.Errorf("%w: payload: %s", ErrMalformed, s.why)
 	}
@@ -98,6 +104,7 @@ func parse(token string, maxSize int, accepts func(alg string) bool) (*Token, er
 	t.Claims.Alg = t.Header.Alg
 	t.Claims.KeyID = t.Header.KeyID
 	t.Claims.Raw = payload
+	t.Others = s.others
 	return t, nil
 }
 
