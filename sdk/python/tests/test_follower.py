@@ -21,7 +21,7 @@ from jwt.utils import base64url_encode
 
 from keyraft import Follower, TokenRefusedError
 from keyraft._state import State
-from keyraft.fastapi import FollowerMiddleware, require_token
+from keyraft.fastapi import FollowerMiddleware, require_token, require_token_text
 from keyraft.fastmcp import KeyraftAuth
 
 VECTORS = json.loads((Path(__file__).parents[2] / "testdata/revocation-feed.json").read_bytes())
@@ -85,6 +85,18 @@ def client(nodes):
     app = FastAPI(dependencies=[Security(require_token)])
     app.add_middleware(FollowerMiddleware, nodes.follower, issuer="sts", audience="orders")
     return TestClient(app, headers={"Authorization": f"Bearer {sign()}"})
+
+
+def test_a_route_gets_the_token_itself_only_once_it_is_checked(nodes):
+    app, token = FastAPI(), sign()
+    app.add_middleware(FollowerMiddleware, nodes.follower, issuer="sts", audience="orders")
+
+    @app.get("/")
+    def echo(caller: str = Security(require_token_text)) -> str:
+        return caller
+
+    assert TestClient(app).get("/", headers={"Authorization": f"Bearer {token}"}).json() == token
+    assert TestClient(app).get("/", headers={"Authorization": f"Bearer {sign(aud='other')}"}).status_code == 401
 
 
 @pytest.mark.parametrize("case", VECTORS["cases"], ids=lambda case: case["name"])
