@@ -119,6 +119,8 @@ func (r *Registry) buildAgentClient(
 		return nil, fieldErrorf("client_id", "a client that tenants share cannot be an agent; register another client")
 	case oauth.IsOwnClient(old.GetId()) || old == nil && oauth.IsOwnClient(reg.ClientID):
 		return nil, fieldErrorf("client_id", "the client of the portal or the command line cannot be an agent; choose another client")
+	case reg == nil && len(old.GetHops()) > 0, reg != nil && len(reg.Hops) > 0:
+		return nil, errHopsOfAgent
 	case reg == nil:
 		return proto.CloneOf(old), nil
 	case old != nil && reg.ClientID != old.GetId():

@@ -11,6 +11,7 @@ import (
 
 var registrationFields = storetag.MustMap[Registration, state.Client](
 	storetag.Convert(valueOf, optionalSeconds), storetag.Convert(attributesTo, attributesFrom), ConvertClaimRules,
+	storetag.Convert(hopsTo, hopsFrom),
 )
 
 // clientField holds the name and the tags self and rule of one field of Registration.

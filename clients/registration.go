@@ -119,6 +119,9 @@ type Registration struct {
 	ExchangeAudiences     []string `json:"token_exchange_audiences,omitempty" store:"ExchangeAudiences"`         // the subset of Resources that it may request
 	ExchangeImpersonation bool     `json:"token_exchange_impersonation,omitempty" store:"ExchangeImpersonation"` // omit the act claim if there is no actor token
 
+	// Hops lists the exchanges that widen a caller's token. They need none of the settings above, and no approval.
+	Hops []Hop `json:"hops,omitempty" store:"Hops"`
+
 	// IdentityProvider names the only place at which the client's users sign in.
 	IdentityProvider string `json:"identity_provider,omitempty" store:"IdentityProvider" rule:"text"`
 

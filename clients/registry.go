@@ -111,6 +111,9 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 	if err := CheckOrigins(c.GetAllowedOrigins()); err != nil {
 		return nil, err
 	}
+	if err := completeHops(v, old, c); err != nil {
+		return nil, err
+	}
 	if old == nil {
 		if err := checkNoUser(v, tenant, c.GetId()); err != nil {
 			return nil, err

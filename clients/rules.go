@@ -110,7 +110,7 @@ func (r *Registration) allRules(served []oauth.GrantType) []func() error {
 		rules = append(rules, func() error { return r.checkRedirect(i) })
 	}
 	return append(rules, r.checkResources, r.checkDefaultAudience, r.checkTyp, r.checkIDTokenClaims,
-		r.checkExchange, r.checkTokens, r.checkLogout, r.checkAlgs, r.checkBinding)
+		r.checkExchange, r.checkHops, r.checkTokens, r.checkLogout, r.checkAlgs, r.checkBinding)
 }
 
 func fieldErrorf(field, format string, args ...any) error {

@@ -170,6 +170,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 	s.publishDeletedAPI(c.GetTenant(), c.GetName()) // first, or an open API would admit whom it has blocked
 	s.closeToKeys(old, nil)
 	s.clearDefaultAudiences(old)
+	s.dropHopsAtAPI(c.GetTenant(), c.GetName())
 
 	s.runAPIBatch(change, rest)
 	s.passScopesOn(old)

@@ -46,6 +46,8 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 		return reject(command.NotFound)
 	case old != nil && old.GetGeneration() != c.GetExpect():
 		return reject(command.Stale)
+	case s.addsDanglingHop(old, next):
+		return reject(command.Stale)
 	case old.GetSharedBy() != "":
 		return s.putCopy(tenant, old, next)
 	}

@@ -219,6 +219,7 @@ func (r *restore) finishTenants() {
 		r.followRestoredSuspension(tenant)
 		r.disownDeletedClients(tenant, "")
 		r.disownAPIs(tenant, r.LookUpAll(tenant, state.APIsByOwner))
+		r.dropDanglingHops(tenant)
 		r.endTokens(tenant)
 		r.publishChanges()
 		r.auditRestore(tenant)

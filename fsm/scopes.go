@@ -67,6 +67,7 @@ func (s step) deleteScope(c *command.DeleteScope) command.Result {
 		}
 	}
 	s.DeleteScope(c.GetTenant(), c.GetName())
+	s.dropHopsWithScope(c.GetTenant(), c.GetName())
 	api := s.API(c.GetTenant(), old.GetApi())
 	deletion := s.Deletion(c.GetTenant(), state.RefAPI, old.GetApi())
 	s.noteDeletion(c.GetTenant(), state.RefScope, c.GetName(), &state.Deletion{Owner: cmp.Or(api, deletion.GetApi()).GetOwner()})

@@ -142,6 +142,7 @@ func (s step) publishChanges() {
 	changes := s.TakeSubscriberChanges()
 	back := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
 	s.detachClients(slices.DeleteFunc(changes.DeletedClients, back))
+	s.publishHops(changes.Hops)
 
 	for _, client := range slices.Compact(changes.Clients) {
 		if s.isLive(client.Tenant) {

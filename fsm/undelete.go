@@ -175,6 +175,7 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 	next.Roles = u.withoutDeleted(state.RefRole, c.GetRoles())
 	next.Groups = u.withoutDeleted(state.RefGroup, c.GetGroups())
 	next.AlgChanges = nil
+	next.Hops = slices.DeleteFunc(next.Hops, u.hasLostHop)
 	for _, name := range c.GetScopes() {
 		if u.hasLostScope(name) {
 			dropScope(next, name)

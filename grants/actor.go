@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // maxActors limits the length of a delegation chain in the act claim.
@@ -27,7 +28,7 @@ var errChain = errors.New("the act claim does not follow RFC 8693 §4.1, or the 
 // unless the client presents its own token or may impersonate.
 func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	refuse := func(err error) error { return oauth.InvalidRequest.Withf("subject_token: %s", err) }
-	before, depth, err := parseActor(s.act, s.issuer, 0)
+	before, depth, err := parseActor(string(s.act), s.issuer, 0)
 	if err != nil {
 		return nil, refuse(err)
 	}
@@ -61,25 +62,22 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	return json.Marshal(next)
 }
 
-func (s *presentedToken) findMayAct() (json.RawMessage, error) {
+func (s *presentedToken) findMayAct() json.RawMessage {
 	if s.external != nil {
-		return s.external.findLimit("may_act"), nil
+		return s.external.findLimit("may_act")
 	}
-	return jsonField(s.raw, "may_act")
+	return s.local.MayAct
 }
 
 // checkMayAct rejects a token exchange if the subject token s has a may_act claim that does not match next,
 // the party that will act for the subject. `a` is the request's actor_token, or nil if there is none.
 func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) error {
-	refusal := oauth.InvalidRequest.With("the may_act claim of subject_token names a different actor")
-	raw, err := s.findMayAct()
-	if err != nil {
-		return refusal
-	}
+	raw := s.findMayAct()
 	if raw == nil || string(raw) == "null" {
 		return nil
 	}
 
+	refusal := oauth.InvalidRequest.With("the may_act claim of subject_token names a different actor")
 	mayAct := map[string]json.RawMessage{}
 	if json.Unmarshal(raw, &mayAct) != nil || len(mayAct) == 0 {
 		return refusal
@@ -108,24 +106,33 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 // parseActor parses an act claim (RFC 8693 §4.1) and its nested act claims. depth is the number of actors
 // already in the chain, and the int result is the new total. issuer is the default for an actor without iss.
 // Only iss, sub, client_id and act are kept.
-func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
-	if raw == nil || string(raw) == "null" {
+func parseActor(raw, issuer string, depth int) (*actor, int, error) {
+	if raw == "" || raw == "null" {
 		return nil, depth, nil
 	}
 	if depth >= maxActors {
 		return nil, 0, errChain
 	}
 
-	claims := map[string]json.RawMessage{}
-	if json.Unmarshal(raw, &claims) != nil {
-		return nil, 0, errChain
-	}
-
-	a := &actor{Issuer: issuer}
-	for name, to := range map[string]*string{"iss": &a.Issuer, "sub": &a.Subject, "client_id": &a.ClientID} {
-		if value, ok := claims[name]; ok && json.Unmarshal(value, to) != nil {
-			return nil, 0, errChain
+	members, ok := verify.Members(raw)
+	a, earlier := &actor{Issuer: issuer}, ""
+	for _, m := range members {
+		isText := true
+		switch {
+		case m.Value == "null":
+		case m.Name == "iss":
+			a.Issuer, isText = m.Text()
+		case m.Name == "sub":
+			a.Subject, isText = m.Text()
+		case m.Name == "client_id":
+			a.ClientID, isText = m.Text()
+		case m.Name == "act":
+			earlier = m.Value
 		}
+		ok = ok && isText
+	}
+	if !ok {
+		return nil, 0, errChain
 	}
 	if a.Issuer == "" { // with an empty iss, another issuer could name an actor of this server
 		a.Issuer = issuer
@@ -137,7 +144,7 @@ func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
 	}
 
 	var err error
-	a.Act, depth, err = parseActor(claims["act"], issuer, depth+1)
+	a.Act, depth, err = parseActor(earlier, issuer, depth+1)
 	return a, depth, err
 }
 

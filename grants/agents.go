@@ -59,8 +59,7 @@ func isHandedToAgent(in *Input, s *presentedToken) bool {
 		return true
 	}
 	var mayAct actor // checkMayAct compares the other fields
-	raw, err := s.findMayAct()
-	return err == nil && json.Unmarshal(raw, &mayAct) == nil &&
+	return json.Unmarshal(s.findMayAct(), &mayAct) == nil &&
 		(mayAct.Subject == client.GetId() || mayAct.ClientID == client.GetId())
 }
 

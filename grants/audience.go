@@ -128,6 +128,7 @@ func (x *tokenRequest) findCaller() (_ *policy.Caller, err error) {
 	if x.caller == nil {
 		holder := policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
 		holder.RootClient = x.out.RootClient
+		holder.Hops = x.out.hops
 		holder.Sunsets = x.in.sunsets
 		x.caller, err = holder.Caller()
 	}
@@ -142,8 +143,15 @@ func (x *tokenRequest) decideAudience() error {
 		return nil
 	}
 
+	if d.hops != nil {
+		if err := x.admitByHops(); err != nil {
+			return err
+		}
+	}
+
 	policy := x.in.audiencePolicy()
 	policy.rootClient = d.RootClient
+	policy.hops = d.hops
 	if len(d.Audience) == 0 {
 		return x.applyDefaultAudience(&policy)
 	}

@@ -19,6 +19,7 @@ type audiencePolicy struct {
 	client     *state.Client
 	issuer     string
 	rootClient string // see Decision.RootClient
+	hops       []*state.Hop
 	sunsets    policy.Sunsets
 	// mayHaveRoot means that the request is a token exchange whose subject token has not been read yet.
 	mayHaveRoot bool
@@ -161,6 +162,7 @@ func (p *audiencePolicy) standsFor(name, audience string) (found bool) {
 func (p *audiencePolicy) holder() policy.Holder {
 	holder := policy.ForClient(p.v, p.tenant, p.client)
 	holder.RootClient = p.rootClient
+	holder.Hops = p.hops
 	holder.Sunsets = p.sunsets
 	return holder
 }

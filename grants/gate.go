@@ -35,6 +35,14 @@ func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 	return nil
 }
 
+// mayExchangeByHop reports whether the client's hops stand in for the grant type of a request. The exchange then has to take one.
+func mayExchangeByHop(client *state.Client, grant Grant, form Form) bool {
+	return grant.Type() == oauth.GrantTokenExchange && !asksForIDJAG(grant, form) && len(client.HopsInForce()) > 0
+}
+
+var errOnlyHops = oauth.UnauthorizedClient.With("the client may exchange tokens only by its hops, and none fits; " +
+	"send a caller's access token that is for the hop's API and has its scope, and ask only for what the hop gives")
+
 // CheckSuspension refuses the clients of a suspended application.
 func CheckSuspension(v *state.View, client *state.Client) error {
 	if v.IsSuspended(client) {

@@ -6,6 +6,8 @@ import "github.com/keyraft/keyraft/internal/oauth"
 type Caller interface {
 	// HasGivenUp reports whether the caller is known to have stopped waiting for the answer.
 	HasGivenUp() bool
+	// Identify returns the caller's address and the request's ID, for the audit log.
+	Identify() (address, request string)
 }
 
 var errGivenUp = oauth.TemporarilyUnavailable.With("the connection was closed before the answer was ready, so the grant is unused; try again")

@@ -31,6 +31,7 @@ import (
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -70,7 +71,8 @@ type Input struct {
 	namedBy       *assertion        // that assertion, as verified on View
 	inOutage      bool              // the request is decided in outage mode
 	isAdmitted    bool              // the APIs in Audience admit the client by its own subscriptions, on View
-	notRegistered error             // set if the client may use the grant type only for login assertions
+	notRegistered error             // set if the client may use the grant type only for login assertions, or by a hop
+	subjectToken  *tokens.TokenInfo // of an exchange, if it has been found active on View
 
 	sunsets    policy.Sunsets // nil where no token is made
 	assertions []*assertion   // the third parties' tokens that the grant has accepted
@@ -139,6 +141,8 @@ type Decision struct {
 	crossAppRules []*state.CrossAppRule // that allow an ID-JAG
 	// outsideActor is the actor token of an exchange, if another issuer made it.
 	outsideActor *assertion
+	actingPerson *audit.Party // the actor of an exchange, if that is a person and not its subject
+	hops         []*state.Hop // by which the token is exchanged
 
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
 	passesOn         bool // an exchange to which token_exchange_audiences applies

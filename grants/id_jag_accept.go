@@ -200,7 +200,7 @@ func buildIDJAGActClaim(in *Input, x *assertion) ([]byte, error) {
 	if isAgent {
 		depth = 1
 	}
-	a, _, err := parseActor(x.fields["act"], x.issuer.RecordName(), depth)
+	a, _, err := parseActor(string(x.fields["act"]), x.issuer.RecordName(), depth)
 	if err != nil {
 		return nil, oauth.InvalidGrant.Withf("%s", err)
 	}

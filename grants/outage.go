@@ -36,7 +36,7 @@ func (p *Pipeline) confineDecision(ctx context.Context, x *tokenRequest) error {
 	// Of the exchanges, only that of a trusted issuer's token is left, which is how many workloads sign in.
 	hasOwnSource := len(d.parents) > 0 || d.IssuedTokenType != "" && d.AssertedBy == nil
 	delegated := hasOwnSource || hasIDJAG || d.IssuedTokenType == oauth.TypeIDJAG
-	if needsRotation || delegated || client.GetAccessTokenFormat() == formatOpaque {
+	if needsRotation || delegated || d.actingPerson != nil || client.GetAccessTokenFormat() == formatOpaque {
 		return outage.Forgo(ctx)
 	}
 

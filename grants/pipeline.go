@@ -52,10 +52,11 @@ type tokenRequest struct {
 	dpopProof       tokens.PresentedProof // JKT is empty until the proof has been verified
 	proofConsumed   bool                  // so that a retry does not take dpopProof for a replay
 	basis           command.Decided       // the state that out relies on; a write fails if it has changed
-	issuedID        string                // jti of the new token; set only if an agent takes part
+	issuedID        string                // jti of the new token; set only if an agent takes part, or a person acts for another
 	arrivedAt       int64                 // Unix milliseconds of a refresh; slow writes do not shorten its grace period
 	rotatedTo       uint64                // number of the refresh token that this request has created; 0: none
 	clientKeys      []byte                // key set of the client, for encrypting its ID token
+	subjectToken    *tokens.TokenInfo     // see Input
 	sender          Caller                // see checkCaller
 }
 
@@ -181,7 +182,7 @@ func (p *Pipeline) authorizeAndMint(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest, out *Response,
 ) error {
 	if err := p.authorize(ctx, v, tenant, client, grant, req, x); err != nil {
-		return err
+		return p.adviseHop(ctx, grant, req, x, err)
 	}
 
 	if x.out.IssuedTokenType == oauth.TypeIDJAG {

@@ -14,13 +14,18 @@ import (
 func (p *Pipeline) authorize(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, grant Grant, req *Request, x *tokenRequest,
 ) error {
+	if err := refuseForeignParameters(grant.Type(), req.Form); err != nil {
+		return err
+	}
 	grant, err := p.detectRenewal(v, tenant, grant, req.Form, x)
 	if err != nil {
 		return err
 	}
+
 	var notRegistered error
 	err = checkAllowed(tenant, client, grant.Type())
-	if errors.Is(err, oauth.UnauthorizedClient) && tenantAllows(tenant, grant.Type()) && mayPresentLogins(v, client, grant.Type()) {
+	if errors.Is(err, oauth.UnauthorizedClient) && tenantAllows(tenant, grant.Type()) &&
+		(mayPresentLogins(v, client, grant.Type()) || mayExchangeByHop(client, grant, req.Form)) {
 		notRegistered, err = err, nil
 	}
 	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
@@ -31,6 +36,7 @@ func (p *Pipeline) authorize(
 		return err
 	}
 	x.in.notRegistered = notRegistered
+	x.in.subjectToken = x.subjectToken
 	if asksForIDJAG(grant, req.Form) {
 		grant = idJAGExchange{&p.cfg}
 	}

@@ -78,7 +78,7 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 	x.claims.Outage = x.in.inOutage
 	x.claims.Extra = x.customClaims
 	x.claims.Userinfo = x.userinfoClaims
-	if d.agent != nil {
+	if d.agent != nil || d.actingPerson != nil {
 		x.claims.IssuedID = &x.issuedID
 	}
 	return nil

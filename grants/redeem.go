@@ -34,13 +34,17 @@ func (p *Pipeline) mintAndCommit(ctx context.Context, x *tokenRequest, out *Resp
 		return err
 	}
 	out.Final = x.out.Rotated != nil || x.out.Use.Kind != ""
-	if err := p.commitGrant(ctx, x, out); err != nil {
+	err := p.commitGrant(ctx, x, out)
+	if err == nil {
+		err = p.recordActingPerson(ctx, x)
+	}
+	if err != nil {
 		out.Token = out.Token[:0]
 		out.Refresh = out.Refresh[:0]
 		out.ID = out.ID[:0]
 		return err
 	}
-	if x.issuedID != "" {
+	if x.issuedID != "" && x.out.agent != nil {
 		p.cfg.Activity.record(in.View, x, p.cfg.Now())
 	}
 	return nil

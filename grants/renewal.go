@@ -19,6 +19,7 @@ type renewal struct {
 
 // detectRenewal returns a renewal if the request is one, and otherwise grant.
 func (p *Pipeline) detectRenewal(v *state.View, tenant *state.Tenant, grant Grant, form Form, x *tokenRequest) (Grant, error) {
+	x.subjectToken = nil // a retry has another view
 	if grant.Type() != oauth.GrantTokenExchange || !tenantAllows(tenant, grant.Type()) {
 		return grant, nil
 	}
@@ -34,7 +35,7 @@ func (p *Pipeline) detectRenewal(v *state.View, tenant *state.Tenant, grant Gran
 	}
 
 	old, err := p.cfg.Introspector.AccessToken(v, form.Get("subject_token"))
-	if old == nil && err == nil && checkAllowed(tenant, client, grant.Type()) != nil {
+	if x.subjectToken = old; old == nil && err == nil && checkAllowed(tenant, client, grant.Type()) != nil {
 		// Such a client can mean nothing but a renewal, and it may have slept or waited for an outage to end.
 		old, err = p.cfg.Introspector.ExpiredJWT(v, form.Get("subject_token"))
 	}
@@ -44,9 +45,12 @@ func (p *Pipeline) detectRenewal(v *state.View, tenant *state.Tenant, grant Gran
 
 	own := old.Tenant == tenant.GetId() && old.ClientID == client.GetId()
 	original := old.Grant == old.JTI && old.Act == nil // see verify.Claims.Principal
+	if !own || !original {
+		return grant, nil
+	}
 	targets, err := readTargets(form)
 	addsAudience := slices.ContainsFunc(targets, func(target string) bool { return !oauth.HasAudience(old.Audience, target) })
-	if !own || !original || addsAudience {
+	if addsAudience {
 		return grant, err
 	}
 	return renewal{old: old}, err

@@ -64,6 +64,9 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 	if subscribed != nil {
 		entries = slices.Concat(entries, subscribed)
 	}
+	if d.hops != nil {
+		entries = slices.Concat(entries, x.markHops())
+	}
 	if d.apiKey != nil {
 		entries = slices.Concat(entries, p.markClient(d.Subject, d.Scope))
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // tokenExchange implements token exchange (RFC 8693) for this server's tokens and for JWTs of trusted
-// issuers. The new token never has more rights or expires later than the subject token. Revoking the subject
+// issuers. The new token never expires later than the subject token, and has more rights only by a hop. Revoking the subject
 // or actor token also revokes the new token (ADR 2). The client's registration controls what the client may
 // exchange and whether it may impersonate the subject.
 type tokenExchange struct {
@@ -34,7 +34,6 @@ type presentedToken struct {
 	subject string // its sub
 	issuer  string // empty for this server
 	client  string // client it was issued to; empty for an external token, unless that names the client
-	raw     string // payload of a JWT of this server
 	act     []byte // existing act claim
 	expires int64  // seconds
 
@@ -42,6 +41,7 @@ type presentedToken struct {
 	external  *assertion        // nil for this server's tokens
 	isIDToken bool              // an ID token carries the limits of its grant
 	audience  []string          // what it can pass on; nil for an external token, and if an ID token's grant named none
+	routes    []hopRoute        // the hops by which a subject token is exchanged, if any
 
 	// Of an external token; see readScope.
 	scope       string
@@ -59,6 +59,9 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	if in.Form.Get("subject_token_type") == typeAPIKey {
+		if in.notRegistered != nil {
+			return errOnlyHops
+		}
 		out.IssuedTokenType = issued
 		return exchangeAPIKey(in, g.cfg.nowUnix(in.View), out)
 	}
@@ -68,11 +71,12 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	var actor *presentedToken
+	var actorUser *state.User
 	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" {
 		if actor, err = g.readPresented(ctx, in, "actor"); err != nil {
 			return err
 		}
-		if err := g.checkActor(ctx, in, actor); err != nil {
+		if actorUser, err = g.checkActor(ctx, in, actor); err != nil {
 			return err
 		}
 	}
@@ -85,14 +89,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 
-	var keys foreignKeys
-	if out.RootClient, keys, err = findForeignKeys(g.assertions.readClaims, in, s.external, oauth.InvalidRequest); err != nil {
-		return err
-	}
-	if out.Scope, err = exchangedScope(in, s, user, keys); err != nil {
-		return err
-	}
-	if out.Audience, err = exchangedAudience(in, s); err != nil {
+	if err := g.setScopeAndAudience(in, s, user, out); err != nil {
 		return err
 	}
 
@@ -102,6 +99,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
+	out.skipsConsent = out.skipsConsent || out.hops != nil
 
 	out.Subject = out.Authorization.GetSubject()
 	out.PreAuthenticated = true
@@ -113,6 +111,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if actor != nil {
 		out.Until = min(out.Until, actor.expires)
 		out.outsideActor = actor.external
+		out.actingPerson = g.findActingPerson(in, s, actor, user, actorUser)
 	}
 
 	if s.local != nil {
@@ -137,6 +136,23 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		out.Authorization.SkippedConsent = s.local.SkippedConsent
 	}
 	return nil
+}
+
+// setScopeAndAudience decides what the new token is for. user is that of the subject token s, or nil.
+func (g tokenExchange) setScopeAndAudience(in *Input, s *presentedToken, user *state.User, out *Decision) (err error) {
+	if s.routes != nil {
+		return takeHops(in, s.routes, user, out)
+	}
+
+	var keys foreignKeys
+	if out.RootClient, keys, err = findForeignKeys(g.assertions.readClaims, in, s.external, oauth.InvalidRequest); err != nil {
+		return err
+	}
+	if out.Scope, err = exchangedScope(in, s, user, keys); err != nil {
+		return err
+	}
+	out.Audience, err = exchangedAudience(in, s)
+	return err
 }
 
 func (g tokenExchange) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -205,41 +221,67 @@ func errNotExchangeable(role, fault string) error {
 }
 
 func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, kind oauth.TokenType) (*presentedToken, error) {
-	var isOwn bool
+	found, err := g.findOwn(in, role, text, kind)
+	if err != nil {
+		return nil, err
+	}
+	if found != nil {
+		return admitOwn(in, role, found)
+	}
+
 	t, malformed := verify.Parse(text)
 	if alg := verify.UnsupportedAlg(malformed); alg != "" {
 		return nil, oauth.InvalidRequest.Withf("%s_token is signed with %s, which is not supported; use one of %s",
 			role, alg, strings.Join(verify.SupportedAlgs(), ", "))
 	}
-
-	switch kind {
-	case oauth.TypeAccessToken:
-		isOwn = malformed != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
-	case oauth.TypeIDToken, oauth.TypeJWT:
-		if malformed != nil {
-			return nil, errNotExchangeable(role, "is not a JWT")
-		}
-		isOwn = g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer)
-	default:
-		return nil, oauth.InvalidRequest.Withf("%s_token_type must be that of an access_token, an id_token or a jwt (RFC 8693 §3)", role)
+	switch {
+	case kind != oauth.TypeAccessToken && kind != oauth.TypeIDToken && kind != oauth.TypeJWT:
+		return nil, oauth.InvalidRequest.Withf("%s_token_type must be that of an access_token, an id_token or a jwt (RFC 8693 §3); "+
+			"to act for a user, %s", role, oauth.Fixed(howToActForAnother))
+	case malformed != nil && kind != oauth.TypeAccessToken:
+		return nil, errNotExchangeable(role, "is not a JWT")
 	}
 
-	if !isOwn {
-		return g.readExternal(ctx, in, role, text, kind)
-	}
-	if kind == oauth.TypeIDToken {
+	isOwn := malformed != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
+	switch {
+	case isOwn && kind != oauth.TypeIDToken:
+		return nil, errNotExchangeable(role, "is not active, or not of the stated type; an administrator can have it explained")
+	case in.notRegistered != nil && role == "subject":
+		return nil, errOnlyHops
+	case isOwn:
 		return readOwnIDToken(g.tokens, in, role, text)
 	}
+	return g.readExternal(ctx, in, role, text, kind)
+}
 
-	found, err := g.tokens.AccessToken(in.View, text)
-	if err != nil {
-		return nil, err
+// findOwn returns the active access token of this cluster that text is, if that fits the declared kind, and otherwise nil. Only a token
+// that it does not find is parsed again.
+func (g tokenExchange) findOwn(in *Input, role, text string, kind oauth.TokenType) (found *tokens.TokenInfo, err error) {
+	if in.isPublic() || kind != oauth.TypeAccessToken && kind != oauth.TypeJWT { // a public client brings only other issuers' JWTs
+		return nil, nil //nolint:nilnil // as it says
 	}
-	if found == nil {
-		return nil, errNotExchangeable(role, "is not active, or not of the stated type; an administrator can have it explained")
+	if found = in.subjectToken; found == nil || role != "subject" {
+		found, err = g.tokens.AccessToken(in.View, text)
 	}
+	if found != nil && found.Raw == "" && kind == oauth.TypeJWT {
+		return nil, errNotExchangeable(role, "is not a JWT")
+	}
+	return found, err
+}
 
+// admitOwn returns the tenant's own access token if the client may present it in this role.
+func admitOwn(in *Input, role string, found *tokens.TokenInfo) (*presentedToken, error) {
 	s := presentOwn(found, found.Audience)
+	if role == "subject" {
+		// The service cannot prove its caller's key. It has checked that proof, or its gateway has, and it authenticates itself.
+		if s.routes = findHops(in, in.Client.HopsInForce(), s); s.routes != nil {
+			return s, nil
+		}
+		if in.notRegistered != nil {
+			return nil, errOnlyHops
+		}
+	}
+
 	forClient := mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s)
 	if !forClient && role == "subject" && isPlainTokenOfOwner(in, s) { // its APIs are those of another client, and do not pass on
 		forClient = true
@@ -253,7 +295,7 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 
 func presentOwn(found *tokens.TokenInfo, audience []string) *presentedToken {
 	return &presentedToken{
-		subject: found.Subject, client: found.ClientID, raw: found.Raw, act: found.Act, expires: found.Expires, local: found, audience: audience,
+		subject: found.Subject, client: found.ClientID, act: found.Act, expires: found.Expires, local: found, audience: audience,
 	}
 }
 
@@ -364,26 +406,25 @@ func mayExchange(client *state.Client, s *presentedToken) bool {
 	})
 }
 
-// checkActor verifies that the user or client behind the actor token is still enabled, also in her directory.
-func (g tokenExchange) checkActor(ctx context.Context, in *Input, actor *presentedToken) (err error) {
-	var user *state.User
+// checkActor verifies that the user or client behind the actor token is still enabled, also in her directory. It returns the user, if any.
+func (g tokenExchange) checkActor(ctx context.Context, in *Input, actor *presentedToken) (user *state.User, err error) {
 	if actor.external != nil {
 		user = actor.external.user
 	} else if user, _, err = g.resolvePrincipal(in, actor, "actor"); err != nil {
-		return err
+		return nil, err
 	}
 
 	if user.GetStore() != "" {
 		user, err = g.cfg.refreshUser(ctx, in.View, user, actor.external != nil)
 	}
 	if user != nil && !in.View.IsActive(user) || errors.Is(err, oauth.InvalidGrant) {
-		return errNotExchangeable("actor", "belongs to a disabled user")
+		return nil, errNotExchangeable("actor", "belongs to a disabled user")
 	}
-	return err
+	return user, err
 }
 
 // resolvePrincipal returns the user or the client ID that s, a token issued by this server, represents. It
-// fails if that user or client is disabled or deleted. It also fails for a workload, unless an agent passes the
+// fails if that user or client is disabled or deleted. It also fails for a workload, unless an agent or a hop passes the
 // token on. role is "subject" or "actor" and names the token in errors.
 func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role string) (user *state.User, client string, err error) {
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalClient {
@@ -394,7 +435,7 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 		return nil, subjectClient.GetId(), nil
 	}
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalWorkload { // the client must get a new assertion from the issuer
-		if role == "subject" && continuesDelegation(in.Client, s) {
+		if role == "subject" && (continuesDelegation(in.Client, s) || s.routes != nil) {
 			return nil, "", nil
 		}
 		return nil, "", errNotExchangeable(role, "belongs to a workload")

@@ -98,6 +98,10 @@ func (p *Pipeline) checkAuthorization(
 		return err
 	}
 
+	if d.hops != nil { // they have given the scopes, on this view and without a consent
+		return nil
+	}
+
 	// Drop the scopes that the client or the user has lost since the grant.
 	if d.Scope, err = remainingScope(v, tenant, client, user, d.Scope, d.Audience); err != nil {
 		return err

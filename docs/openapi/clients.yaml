@@ -944,6 +944,7 @@ components:
           token_exchange_subjects: {type: array, maxItems: 64, items: {type: string}, description: 'Audiences whose tokens the client can exchange, in addition to its own tokens and tokens that name its client_id'}
           token_exchange_audiences: {type: array, maxItems: 64, items: {type: string}, description: The client's resources that it can request in a token exchange}
           token_exchange_impersonation: {type: boolean, description: An exchange without an actor token issues a token that names no actor}
+          hops: {type: array, maxItems: 256, items: {$ref: '#/components/schemas/Hop'}, description: "The exchanges by which it may turn a caller's scope into one of the next API. Only an administrator can set them. Removing one revokes its tokens"}
           claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
           roles: {type: array, maxItems: 256, items: {type: string}, description: Roles of the client itself. Only claim rules read them}
           groups: {type: array, maxItems: 256, items: {type: string}, description: Groups of the client itself. Only claim rules read them}
@@ -1300,6 +1301,16 @@ components:
       properties:
         field: {type: string, description: 'The field name with any list index, such as redirect_uris[1]'}
         detail: {type: string, description: How to fix the problem}
+    Hop:
+      type: object
+      description: Lets a confidential client exchange a caller's token for one with a scope that the caller lacks
+      required: [from, to]
+      additionalProperties: false
+      properties:
+        from: {type: string, description: The scope that the caller's token needs}
+        to: {type: string, description: The scope of the new token}
+        from_api: {type: string, description: "The API that the client serves. The caller's token must be for it, and gateways pass that token on to its backend. The default is the only API that uses `from`"}
+        to_api: {type: string, description: 'The API that the new token is for. The default is the only API that uses `to`'}
     ClaimRule:
       type: object
       description: Has either a source or a value

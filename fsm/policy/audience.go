@@ -58,6 +58,11 @@ type Caller struct {
 	own    string // the holder that the caller itself belongs to, and not one whose token it has exchanged
 
 	sunsets Sunsets // may be nil
+	hops    []*state.Hop
+}
+
+func (c *Caller) hasHopTo(api string) bool {
+	return slices.ContainsFunc(c.hops, func(h *state.Hop) bool { return h.GetToApi() == api })
 }
 
 func (c *Caller) hasEnded(api *state.AudienceRule) bool {
@@ -83,7 +88,7 @@ func CallerOfClient(v *state.View, ref state.ClientRef) (*Caller, error) {
 
 // Caller returns whose subscriptions count for the holder's tokens. It fails only if the store cannot be read.
 func (h *Holder) Caller() (*Caller, error) {
-	c := &Caller{v: h.v, tenant: h.tenant.GetId(), sunsets: h.Sunsets}
+	c := &Caller{v: h.v, tenant: h.tenant.GetId(), sunsets: h.Sunsets, hops: h.Hops}
 	if h.client != nil {
 		if err := c.addClient(state.ClientRef{Tenant: c.tenant, ID: h.client.GetId()}, h.client); err != nil {
 			return nil, err
@@ -117,6 +122,9 @@ func (c *Caller) addClient(ref state.ClientRef, own *state.Client) error {
 // CheckAPI returns an *APIRefusal unless the API with this name and rule admits the caller. Any other error is a failed read.
 func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 	access := subscription.None
+	if c.hasHopTo(api) {
+		access = subscription.AllKeys
+	}
 	for _, holder := range c.Holders {
 		s := c.v.SubscriptionRule(c.tenant, api, holder)
 		if subscription.IsUnnamed(holder) {

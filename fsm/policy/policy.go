@@ -16,6 +16,8 @@ type Holder struct {
 	Limit func(scope string) bool
 	// RootClient is the claim root_client of an exchanged token, or "".
 	RootClient string
+	// Hops lists the hops by which the token is exchanged. Their APIs admit it as by a subscription.
+	Hops []*state.Hop
 	// OnlyGiven leaves out the scopes that a key may merely ask for at an open API. The state machine compares without them.
 	OnlyGiven bool
 	// Sunsets, if set, makes an API that has ended give no audience and list no scope, like a disabled one.

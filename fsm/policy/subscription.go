@@ -294,7 +294,7 @@ func (c *Caller) CountsSubscribedScope(api, name string) bool {
 
 func (c *Caller) hasScopeAt(api, name string) bool {
 	scope := c.v.Scope(c.tenant, name)
-	return slices.ContainsFunc(c.Holders, func(holder string) bool {
+	return c.hasHopTo(api) || slices.ContainsFunc(c.Holders, func(holder string) bool {
 		s := c.v.SubscriptionRule(c.tenant, api, holder)
 		return s.Access().Covers(c.IsSandbox) && s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	})

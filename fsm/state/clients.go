@@ -102,6 +102,7 @@ func (b *Batch) PutClient(c *Client) {
 	b.noteClient(old)
 	b.noteClient(c)
 	b.noteClientAsOwner(old, c)
+	b.noteHops(c.GetTenant(), c.GetId(), old, c)
 	b.set(key, encode(c), nil)
 	if c.GetUnusedUntil() != 0 {
 		b.queueExpiry(c.GetUnusedUntil(), key)
@@ -118,6 +119,7 @@ func (b *Batch) DeleteClient(tenant, id string) {
 		b.subscriberChanges.DeletedClients = append(b.subscriberChanges.DeletedClients, old)
 	}
 	b.noteOwner(tenant, ClientOwner+id, nil)
+	b.noteHops(tenant, id, old, nil)
 	b.delete(storage.Key(tableClients, tenant, id))
 	b.deleteLastUse(tenant, UseOfClient, id)
 }

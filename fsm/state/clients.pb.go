@@ -158,6 +158,7 @@ type Client struct {
 	ExchangeSubjects      []string `protobuf:"bytes,104,rep,name=exchange_subjects,json=exchangeSubjects,proto3" json:"exchange_subjects,omitempty"`
 	ExchangeAudiences     []string `protobuf:"bytes,105,rep,name=exchange_audiences,json=exchangeAudiences,proto3" json:"exchange_audiences,omitempty"`              // subset of resources that it may request in a token exchange
 	ExchangeImpersonation bool     `protobuf:"varint,106,opt,name=exchange_impersonation,json=exchangeImpersonation,proto3" json:"exchange_impersonation,omitempty"` // add no act claim if there is no actor token
+	Hops                  []*Hop   `protobuf:"bytes,2200,rep,name=hops,proto3" json:"hops,omitempty"`
 	// The state machine sets the rest.
 	// seconds: longest token lifetime that the client ever had
 	LongestLifetime       int64 `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`
@@ -986,6 +987,13 @@ func (x *Client) GetExchangeImpersonation() bool {
 	return false
 }
 
+func (x *Client) GetHops() []*Hop {
+	if x != nil {
+		return x.Hops
+	}
+	return nil
+}
+
 func (x *Client) GetLongestLifetime() int64 {
 	if x != nil {
 		return x.LongestLifetime
@@ -1035,6 +1043,75 @@ func (x *Client) GetAlgChanges() []*AlgChange {
 	return nil
 }
 
+// Hop lets a client exchange a caller's token for one with a scope that the caller lacks.
+type Hop struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`                      // the scope that the caller's token needs
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`                          // the scope of the new token
+	FromApi       string                 `protobuf:"bytes,3,opt,name=from_api,json=fromApi,proto3" json:"from_api,omitempty"` // the API that the client serves, and that the caller's token must be for
+	ToApi         string                 `protobuf:"bytes,4,opt,name=to_api,json=toApi,proto3" json:"to_api,omitempty"`       // the API that the new token is for
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hop) Reset() {
+	*x = Hop{}
+	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hop) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hop) ProtoMessage() {}
+
+func (x *Hop) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hop.ProtoReflect.Descriptor instead.
+func (*Hop) Descriptor() ([]byte, []int) {
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Hop) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Hop) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Hop) GetFromApi() string {
+	if x != nil {
+		return x.FromApi
+	}
+	return ""
+}
+
+func (x *Hop) GetToApi() string {
+	if x != nil {
+		return x.ToApi
+	}
+	return ""
+}
+
 // AlgChange is a change of the algorithm for one kind of a client's tokens that had to wait for its key.
 type AlgChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1047,7 +1124,7 @@ type AlgChange struct {
 
 func (x *AlgChange) Reset() {
 	*x = AlgChange{}
-	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	mi := &file_fsm_state_clients_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1136,7 @@ func (x *AlgChange) String() string {
 func (*AlgChange) ProtoMessage() {}
 
 func (x *AlgChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	mi := &file_fsm_state_clients_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1149,7 @@ func (x *AlgChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlgChange.ProtoReflect.Descriptor instead.
 func (*AlgChange) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *AlgChange) GetUse() uint32 {
@@ -1113,7 +1190,7 @@ type SecretHash struct {
 
 func (x *SecretHash) Reset() {
 	*x = SecretHash{}
-	mi := &file_fsm_state_clients_proto_msgTypes[2]
+	mi := &file_fsm_state_clients_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1202,7 @@ func (x *SecretHash) String() string {
 func (*SecretHash) ProtoMessage() {}
 
 func (x *SecretHash) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[2]
+	mi := &file_fsm_state_clients_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1215,7 @@ func (x *SecretHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretHash.ProtoReflect.Descriptor instead.
 func (*SecretHash) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SecretHash) GetId() string {
@@ -1202,7 +1279,7 @@ type Approval struct {
 
 func (x *Approval) Reset() {
 	*x = Approval{}
-	mi := &file_fsm_state_clients_proto_msgTypes[3]
+	mi := &file_fsm_state_clients_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1291,7 @@ func (x *Approval) String() string {
 func (*Approval) ProtoMessage() {}
 
 func (x *Approval) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[3]
+	mi := &file_fsm_state_clients_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1304,7 @@ func (x *Approval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Approval.ProtoReflect.Descriptor instead.
 func (*Approval) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Approval) GetBy() string {
@@ -1268,7 +1345,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_fsm_state_clients_proto_msgTypes[4]
+	mi := &file_fsm_state_clients_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1357,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[4]
+	mi := &file_fsm_state_clients_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1370,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Agent) GetOwner() string {
@@ -1363,7 +1440,7 @@ type ClientDocument struct {
 
 func (x *ClientDocument) Reset() {
 	*x = ClientDocument{}
-	mi := &file_fsm_state_clients_proto_msgTypes[5]
+	mi := &file_fsm_state_clients_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1452,7 @@ func (x *ClientDocument) String() string {
 func (*ClientDocument) ProtoMessage() {}
 
 func (x *ClientDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[5]
+	mi := &file_fsm_state_clients_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1465,7 @@ func (x *ClientDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientDocument.ProtoReflect.Descriptor instead.
 func (*ClientDocument) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClientDocument) GetDigest() []byte {
@@ -1415,7 +1492,7 @@ type ClientLease struct {
 
 func (x *ClientLease) Reset() {
 	*x = ClientLease{}
-	mi := &file_fsm_state_clients_proto_msgTypes[6]
+	mi := &file_fsm_state_clients_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1504,7 @@ func (x *ClientLease) String() string {
 func (*ClientLease) ProtoMessage() {}
 
 func (x *ClientLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[6]
+	mi := &file_fsm_state_clients_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1517,7 @@ func (x *ClientLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLease.ProtoReflect.Descriptor instead.
 func (*ClientLease) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClientLease) GetFamilies() []string {
@@ -1467,7 +1544,7 @@ type InitialAccessToken struct {
 
 func (x *InitialAccessToken) Reset() {
 	*x = InitialAccessToken{}
-	mi := &file_fsm_state_clients_proto_msgTypes[7]
+	mi := &file_fsm_state_clients_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1556,7 @@ func (x *InitialAccessToken) String() string {
 func (*InitialAccessToken) ProtoMessage() {}
 
 func (x *InitialAccessToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[7]
+	mi := &file_fsm_state_clients_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1569,7 @@ func (x *InitialAccessToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitialAccessToken.ProtoReflect.Descriptor instead.
 func (*InitialAccessToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InitialAccessToken) GetTenant() string {
@@ -1561,7 +1638,7 @@ type Registrations struct {
 
 func (x *Registrations) Reset() {
 	*x = Registrations{}
-	mi := &file_fsm_state_clients_proto_msgTypes[8]
+	mi := &file_fsm_state_clients_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1650,7 @@ func (x *Registrations) String() string {
 func (*Registrations) ProtoMessage() {}
 
 func (x *Registrations) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[8]
+	mi := &file_fsm_state_clients_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1663,7 @@ func (x *Registrations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registrations.ProtoReflect.Descriptor instead.
 func (*Registrations) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Registrations) GetClients() uint64 {
@@ -1600,7 +1677,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xf80\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xb21\n" +
 	"\x06Client\x12 \n" +
 	"\x06tenant\x18\x01 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
 	"\x02id\x18\x02 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x02id\x12\x1c\n" +
@@ -1729,7 +1806,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x11introspection_alg\x18g \x01(\tB\x04\x90\xb5\x18\x02R\x10introspectionAlg\x125\n" +
 	"\x11exchange_subjects\x18h \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x04R\x10exchangeSubjects\x123\n" +
 	"\x12exchange_audiences\x18i \x03(\tB\x04\x90\xb5\x18\x04R\x11exchangeAudiences\x12?\n" +
-	"\x16exchange_impersonation\x18j \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\x15exchangeImpersonation\x127\n" +
+	"\x16exchange_impersonation\x18j \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\x15exchangeImpersonation\x128\n" +
+	"\x04hops\x18\x98\x11 \x03(\v2\x15.keyraft.state.v1.HopB\f\x90\xb5\x18\x04\xc0\xb5\x18\x04ȵ\x18\x0eR\x04hops\x127\n" +
 	"\x10longest_lifetime\x18k \x01(\x03B\f\x90\xb5\x18\x01\xb0\xb5\x18\x02ȵ\x18\x04R\x0flongestLifetime\x12@\n" +
 	"\x17longest_access_lifetime\x18l \x01(\x03B\b\x90\xb5\x18\x01\xb0\xb5\x18\x02R\x15longestAccessLifetime\x12/\n" +
 	"\x0eunmarked_until\x18q \x01(\x03B\b\x90\xb5\x18\x01\xb0\xb5\x18\x02R\runmarkedUntil\x12#\n" +
@@ -1743,7 +1821,12 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\valg_changes\x18p \x03(\v2\x1b.keyraft.state.v1.AlgChangeB\x10\x90\xb5\x18\x01\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\n" +
 	"algChangesB\x13\n" +
 	"\x11_refresh_rotationB\x10\n" +
-	"\x0e_refresh_grace\"A\n" +
+	"\x0e_refresh_grace\"[\n" +
+	"\x03Hop\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\x12\x19\n" +
+	"\bfrom_api\x18\x03 \x01(\tR\afromApi\x12\x15\n" +
+	"\x06to_api\x18\x04 \x01(\tR\x05toApi\"A\n" +
 	"\tAlgChange\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\rR\x03use\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -1811,34 +1894,36 @@ func file_fsm_state_clients_proto_rawDescGZIP() []byte {
 	return file_fsm_state_clients_proto_rawDescData
 }
 
-var file_fsm_state_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_fsm_state_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fsm_state_clients_proto_goTypes = []any{
 	(*Client)(nil),             // 0: keyraft.state.v1.Client
-	(*AlgChange)(nil),          // 1: keyraft.state.v1.AlgChange
-	(*SecretHash)(nil),         // 2: keyraft.state.v1.SecretHash
-	(*Approval)(nil),           // 3: keyraft.state.v1.Approval
-	(*Agent)(nil),              // 4: keyraft.state.v1.Agent
-	(*ClientDocument)(nil),     // 5: keyraft.state.v1.ClientDocument
-	(*ClientLease)(nil),        // 6: keyraft.state.v1.ClientLease
-	(*InitialAccessToken)(nil), // 7: keyraft.state.v1.InitialAccessToken
-	(*Registrations)(nil),      // 8: keyraft.state.v1.Registrations
-	(*ClaimRule)(nil),          // 9: keyraft.state.v1.ClaimRule
-	(*Attribute)(nil),          // 10: keyraft.state.v1.Attribute
+	(*Hop)(nil),                // 1: keyraft.state.v1.Hop
+	(*AlgChange)(nil),          // 2: keyraft.state.v1.AlgChange
+	(*SecretHash)(nil),         // 3: keyraft.state.v1.SecretHash
+	(*Approval)(nil),           // 4: keyraft.state.v1.Approval
+	(*Agent)(nil),              // 5: keyraft.state.v1.Agent
+	(*ClientDocument)(nil),     // 6: keyraft.state.v1.ClientDocument
+	(*ClientLease)(nil),        // 7: keyraft.state.v1.ClientLease
+	(*InitialAccessToken)(nil), // 8: keyraft.state.v1.InitialAccessToken
+	(*Registrations)(nil),      // 9: keyraft.state.v1.Registrations
+	(*ClaimRule)(nil),          // 10: keyraft.state.v1.ClaimRule
+	(*Attribute)(nil),          // 11: keyraft.state.v1.Attribute
 }
 var file_fsm_state_clients_proto_depIdxs = []int32{
-	2,  // 0: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	3,  // 1: keyraft.state.v1.Client.approval:type_name -> keyraft.state.v1.Approval
-	4,  // 2: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	5,  // 3: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	6,  // 4: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
-	9,  // 5: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	10, // 6: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
-	1,  // 7: keyraft.state.v1.Client.alg_changes:type_name -> keyraft.state.v1.AlgChange
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	3,  // 0: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	4,  // 1: keyraft.state.v1.Client.approval:type_name -> keyraft.state.v1.Approval
+	5,  // 2: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	6,  // 3: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	7,  // 4: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
+	10, // 5: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	11, // 6: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	1,  // 7: keyraft.state.v1.Client.hops:type_name -> keyraft.state.v1.Hop
+	2,  // 8: keyraft.state.v1.Client.alg_changes:type_name -> keyraft.state.v1.AlgChange
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_clients_proto_init() }
@@ -1855,7 +1940,7 @@ func file_fsm_state_clients_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_clients_proto_rawDesc), len(file_fsm_state_clients_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

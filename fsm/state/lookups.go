@@ -35,6 +35,9 @@ const (
 	clientsByAudience        Lookup = "client audience"
 	clientsByDefaultAudience Lookup = "client default"
 	clientsByExchange        Lookup = "client exchange"
+	ClientsByHopAPI          Lookup = "client hop api"   // at either end
+	ClientsByHopScope        Lookup = "client hop scope" // at either end
+	clientsByHopSource       Lookup = "client hop from"  // the from_api of a hop in force
 
 	ApplicationsByShare    Lookup = "app shared" // under the name "", if another tenant has accepted it
 	applicationsByAudience Lookup = "app audience"
@@ -143,6 +146,7 @@ func (c *Client) listNames(add func(by Lookup, names ...string)) {
 	add(clientsByAudience, normalAudiences(c.GetResources()...)...)
 	add(clientsByDefaultAudience, normalAudiences(c.GetDefaultAudience())...)
 	add(clientsByExchange, normalAudiences(c.GetExchangeSubjects()...)...)
+	c.listNamesInHops(add)
 }
 
 // foreignScopes returns the key's names in ForeignKeysByScope.

@@ -92,6 +92,7 @@ type SubscriberChanges struct {
 	DeletedClients []*Client // as they were; Clients has them too
 	Keys           []*ApplicationKey
 	Applications   []*Application // before and after a change
+	Hops           []HopChange
 }
 
 // TakeSubscriberChanges returns what the batch has written or deleted since the last call.

@@ -58,6 +58,8 @@ var phraseHash = sync.OnceValues(func() (string, error) {
 
 // testEnv is a node with the token pipeline, the user alice and an external issuer.
 type testEnv struct {
+	writeErr error // if set, every write fails with it
+
 	*testnode.Node
 	t          testing.TB
 	svc        *testserver.Services
@@ -82,7 +84,7 @@ func newTestEnvWithHook(t testing.TB, before func(command.Command)) *testEnv {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.writes = append(w.writes, c)
-		return nil
+		return w.writeErr
 	}})
 	w.svc = must(testserver.Assemble(w.Node, testserver.Config{
 		RSAKeys: testkey.GenerateRSA, PasswordCost: testkey.PasswordCost,

@@ -102,7 +102,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 			return err
 		}
 		for _, row := range rows {
-			published, err := gatewayform.APIWithPlans(row, v.Plan)
+			published, err := gatewayform.CompleteAPI(row, v)
 			if err != nil {
 				return err
 			}

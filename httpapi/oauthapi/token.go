@@ -35,6 +35,11 @@ type sender struct{ request *fasthttp.RequestCtx }
 // HasGivenUp reports whether the caller has hung up after a long wait.
 func (s sender) HasGivenUp() bool { return httpapi.HasGivenUp(s.request) }
 
+// Identify returns the caller's address and the request's ID.
+func (s sender) Identify() (address, request string) {
+	return httpapi.ClientIP(s.request), httpapi.RequestID(s.request)
+}
+
 func newToken(p *grants.Pipeline, proofs *tokens.DPoPVerifier) *token {
 	t := &token{pipeline: p, proofs: proofs}
 	t.pool = &sync.Pool{New: func() any { return new(tokenWork) }}

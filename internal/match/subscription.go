@@ -74,6 +74,7 @@ type Token struct {
 	// These count only for the built-in key manager.
 	RootClient string // the client whose token was exchanged for this one
 	APIKeyOf   string // the application whose API key was exchanged for it
+	Hops       string // the markers of the hops in its origin, with spaces between them
 }
 
 // Caller says who calls with a token or an API key. Equal values mean the same.
@@ -88,7 +89,11 @@ type Caller struct {
 
 	holders [4]string // whose subscriptions count; the rest is empty
 	behind  string    // of whom only a block counts, each followed by a NUL byte
+	hops    string    // see Token.Hops
 }
+
+// hasHopTo reports whether the token's client has got it by a hop to the API. Such a token has no scope but the hop's.
+func (c *Caller) hasHopTo(a *API) bool { return subscription.HasHop(c.hops, c.holders[0], a.Name) }
 
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
@@ -103,6 +108,9 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 	c.hasUnnamedSource = subscription.IsUnnamed(c.holders[2])
 	if !m.Own && c.Application == "" {
 		c.stranger = stranger{is: true, namedOnly: m.NamedOnly, manager: m.ID}
+	}
+	if m.Own {
+		c.hops = token.Hops
 	}
 	if m.Own && token.APIKeyOf != "" {
 		token.Behind = append(slices.Clip(token.Behind), token.ClientID)
@@ -195,6 +203,9 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 		}
 	}
 	access := subscription.None
+	if c.hasHopTo(a) {
+		access = subscription.AllKeys
+	}
 	for _, holder := range c.holders {
 		access = max(access, t.findAccess(a, holder))
 	}
@@ -204,7 +215,7 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 // CountScopes returns those of the caller's scopes that count at an API which has admitted it: the scopes of its subscriptions, or
 // all at an API that is open to it. It allocates only if one does not count.
 func (t *Table) CountScopes(a *API, c *Caller) string {
-	if a.Tenant == "" || c.Scope == "" || !t.ruleFor(a, c).Required {
+	if a.Tenant == "" || c.Scope == "" || !t.ruleFor(a, c).Required || c.hasHopTo(a) {
 		return c.Scope
 	}
 	var found [len(c.holders)]*Subscription

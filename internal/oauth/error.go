@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// maxDescription limits error_description, in bytes, because it may quote client input.
-const maxDescription = 400
+// MaxDescription limits error_description, in bytes, because it may quote client input.
+const MaxDescription = 400
 
 // Error is an OAuth error response. It is immutable: the With methods return copies. errors.Is matches it
 // against its Code.
@@ -145,8 +145,8 @@ func (e *Error) WithChallenge(challenge string) *Error {
 // sanitizeDescription truncates s and replaces the characters that RFC 6749 §5.2 forbids in
 // error_description. Printable ASCII is allowed, except the double quote and the backslash.
 func sanitizeDescription(s string) string {
-	if len(s) > maxDescription {
-		s = s[:maxDescription]
+	if len(s) > MaxDescription {
+		s = s[:MaxDescription]
 	}
 	for i := range len(s) {
 		if !isQuotable(rune(s[i])) {

@@ -841,6 +841,9 @@ type Agent struct {
 	// Groups Groups of the client itself. Only claim rules read them
 	Groups []string `json:"groups,omitzero"`
 
+	// Hops The exchanges by which it may turn a caller's scope into one of the next API. Only an administrator can set them. Removing one revokes its tokens
+	Hops []Hop `json:"hops,omitzero"`
+
 	// ID The same as client_id
 	ID string `json:"id"`
 
@@ -1105,6 +1108,9 @@ type AgentRequest struct {
 
 	// Groups Groups of the client itself. Only claim rules read them
 	Groups []string `json:"groups,omitzero"`
+
+	// Hops The exchanges by which it may turn a caller's scope into one of the next API. Only an administrator can set them. Removing one revokes its tokens
+	Hops []Hop `json:"hops,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -1647,6 +1653,9 @@ type Client struct {
 	// Groups Groups of the client itself. Only claim rules read them
 	Groups []string `json:"groups,omitzero"`
 
+	// Hops The exchanges by which it may turn a caller's scope into one of the next API. Only an administrator can set them. Removing one revokes its tokens
+	Hops []Hop `json:"hops,omitzero"`
+
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
 	IDTokenEncryptedResponseAlg string   `json:"id_token_encrypted_response_alg,omitzero"`
@@ -1905,6 +1914,9 @@ type ClientRegistration struct {
 
 	// Groups Groups of the client itself. Only claim rules read them
 	Groups []string `json:"groups,omitzero"`
+
+	// Hops The exchanges by which it may turn a caller's scope into one of the next API. Only an administrator can set them. Removing one revokes its tokens
+	Hops []Hop `json:"hops,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -2195,6 +2207,9 @@ type ClientWithSecret struct {
 
 	// Groups Groups of the client itself. Only claim rules read them
 	Groups []string `json:"groups,omitzero"`
+
+	// Hops The exchanges by which it may turn a caller's scope into one of the next API. Only an administrator can set them. Removing one revokes its tokens
+	Hops []Hop `json:"hops,omitzero"`
 
 	// IDTokenClaims User claims that ID tokens carry, too, such as email or groups. The user must consent to them, as with the claims parameter
 	IDTokenClaims               []string `json:"id_token_claims,omitzero"`
@@ -3016,6 +3031,21 @@ type GroupMembers struct {
 
 	// Roles Roles that the group's members get
 	Roles []string `json:"roles,omitzero"`
+}
+
+// Hop Lets a confidential client exchange a caller's token for one with a scope that the caller lacks
+type Hop struct {
+	// From The scope that the caller's token needs
+	From string `json:"from"`
+
+	// FromAPI The API that the client serves. The caller's token must be for it, and gateways pass that token on to its backend. The default is the only API that uses `from`
+	FromAPI string `json:"from_api,omitzero"`
+
+	// To The scope of the new token
+	To string `json:"to"`
+
+	// ToAPI The API that the new token is for. The default is the only API that uses `to`
+	ToAPI string `json:"to_api,omitzero"`
 }
 
 // IdentityProvider defines model for IdentityProvider.

@@ -273,8 +273,12 @@ func RecordAction(ctx context.Context, propose command.Propose, action, kind, ta
 	}
 	r := row{Action: action, Kind: kind, Target: target}
 	r.setOrigin(origin)
+	return appendRow(ctx, propose, &r)
+}
+
+func appendRow(ctx context.Context, propose command.Propose, r *row) error {
 	plain := command.WithoutKey(context.WithValue(ctx, originKey{}, nil)) // do not audit the audit row itself
-	result, err := propose(plain, &command.AppendAudit{Tenant: chainOf(origin.Tenant), Rows: [][]byte{r.encodeLine()}})
+	result, err := propose(plain, &command.AppendAudit{Tenant: chainOf(r.Tenant), Rows: [][]byte{r.encodeLine()}})
 	if err != nil {
 		return err
 	}

@@ -218,6 +218,9 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 	if isStale(old, expect) {
 		return Describe
 	}
+	if old == nil && len(next.GetHops()) > 0 {
+		return Register | Trust
+	}
 	if old == nil {
 		ownScope := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
 		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() ||

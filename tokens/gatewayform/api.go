@@ -36,13 +36,27 @@ func API(a *state.API) wire.API {
 	return out
 }
 
-// APIWithPlans is API with the plans that the API offers. find reads a plan.
-func APIWithPlans(a *state.API, find func(tenant, name string) (*state.Plan, error)) (wire.API, error) {
+// Records reads what else decides about an API at gateways.
+type Records interface {
+	Plan(tenant, name string) (*state.Plan, error)
+	HasHopFrom(tenant, api string) (bool, error)
+}
+
+// CompleteAPI is API with the plans that the API offers, and with what the hops of clients need of it.
+func CompleteAPI(a *state.API, records Records) (wire.API, error) {
 	out := API(a)
 	out.CreatedAt = a.GetCreatedAt()
 
+	hasHop, err := records.HasHopFrom(a.GetTenant(), a.GetName())
+	if err != nil {
+		return out, err
+	}
+	if hasHop && !a.GetTokensOff() { // otherwise the backend would get Authorization unchecked
+		out.Backend.PassToken = true
+	}
+
 	for _, name := range a.GetPlans() {
-		plan, err := find(a.GetTenant(), name)
+		plan, err := records.Plan(a.GetTenant(), name)
 		if err != nil {
 			return out, err
 		}

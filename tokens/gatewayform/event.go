@@ -36,7 +36,7 @@ func FillRegistryEvent(v *state.View, l *state.Log, e *state.Event, item *wire.E
 		if row == nil || err != nil {
 			return err
 		}
-		published, err := APIWithPlans(row, l.Plan)
+		published, err := CompleteAPI(row, l)
 		item.Data, _ = wire.EncodeAPI(published)
 		return err
 	}

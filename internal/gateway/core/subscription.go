@@ -27,6 +27,9 @@ func TokenOf(c *verify.Claims) match.Token {
 		if client, ok := strings.CutPrefix(source, verify.KindClient+":"); ok {
 			token.Behind = append(token.Behind, client)
 		}
+		if strings.HasPrefix(source, verify.KindGrant+":"+subscription.HopMarkerPrefix) {
+			token.Hops += source + " "
+		}
 	}
 	const prefix = verify.KindAPIKey + ":"
 	// A shared client's ID could look like such a subject, but its tokens derive from no key.

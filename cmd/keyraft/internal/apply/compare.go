@@ -41,9 +41,31 @@ func (d *document) compare(live object) []Change {
 			changes = append(changes, Change{Member: name, To: want, top: name})
 			continue
 		}
+		if name == "hops" && isSame(want, withoutImpliedAPIs(live[name], want)) {
+			continue
+		}
 		changes = appendChanges(changes, []string{name}, want, live[name])
 	}
 	return changes
+}
+
+// withoutImpliedAPIs returns a client's stored hops without the APIs that the file leaves to the server.
+func withoutImpliedAPIs(have, want any) any {
+	stored, _ := have.([]any)
+	wanted, _ := want.([]any)
+	if len(stored) == 0 || len(stored) != len(wanted) {
+		return have
+	}
+
+	hops := make([]any, len(stored))
+	for i := range stored {
+		hop, _ := stored[i].(object)
+		named, _ := wanted[i].(object)
+		hop = maps.Clone(hop)
+		maps.DeleteFunc(hop, func(member string, _ any) bool { return strings.HasSuffix(member, "_api") && isEmpty(named[member]) })
+		hops[i] = hop
+	}
+	return hops
 }
 
 // listMembers returns the changes that create the object, without its secrets.

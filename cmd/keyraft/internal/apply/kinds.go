@@ -131,6 +131,7 @@ var kinds = []*kind{
 		references: []reference{
 			{"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup},
 			{"identity_provider", "IdentityProvider"},
+			{"hops.from", kindScope}, {"hops.to", kindScope}, {"hops.from_api", kindAPI}, {"hops.to_api", kindAPI},
 		},
 	},
 	{
@@ -138,6 +139,7 @@ var kinds = []*kind{
 		omitted: map[string]string{
 			"enabled":     "a file must not resume an agent that somebody has stopped; use 'keyraft agent stop' or 'keyraft agent resume'",
 			"client_name": "write name instead",
+			"hops":        "an agent can only narrow its tokens; give the hop to a service's client",
 		},
 		zeroCounts: []string{"refresh_grace", "refresh_token_rotation"},
 		references: []reference{

@@ -18,7 +18,7 @@ var helpGroups = map[string][]helpGroup{
 		{"Run Keyraft", []string{"server", "gateway", "config", "operator", "tenant"}},
 		{"Act as yourself", []string{"login", "logout"}},
 		{"Issue, check and revoke tokens", []string{"token", "refusals", "audit", "webhook"}},
-		{"Let applications in", []string{"client", "application", "agent", "trusted-issuer", "cross-app-rule", "service-provider"}},
+		{"Let applications in", []string{"client", "application", "agent", "hop", "trusted-issuer", "cross-app-rule", "service-provider"}},
 		{"Protect APIs", []string{"api", "scope", "catalogue", "subscription", "plan", "usage", "statement", "api-key", "key-manager"}},
 		{"Let users sign in", []string{"user", "role", "group", "user-store", "identity-provider", "kerberos-realm", "scim-source"}},
 		{"Move a whole configuration", []string{"apply", "export", "import"}},

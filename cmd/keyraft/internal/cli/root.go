@@ -89,6 +89,7 @@ func listBuilders(io console, dial dialer, d deps) map[string]func() *cobra.Comm
 		"agent":             func() *cobra.Command { return newAgentCommand(io, dial) },
 		"token":             func() *cobra.Command { return newTokenCommand(io, dial) },
 		"cross-app-rule":    func() *cobra.Command { return newCrossAppRuleCommand(dial) },
+		"hop":               func() *cobra.Command { return newHopCommand(dial) },
 		"webhook":           func() *cobra.Command { return newWebhookCommand(dial) },
 		"scim-source":       func() *cobra.Command { return newSCIMSourceCommand(io, dial) },
 		"bin":               func() *cobra.Command { return newBinCommand(dial) },

@@ -15,6 +15,7 @@ import { DurationInput } from '../parts/duration'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
+import { ClientHops } from '../parts/hops'
 import { Listing } from '../parts/listing'
 import { WriteButton } from '../parts/offer'
 import { numberOf, words } from '../parts/parse'
@@ -235,6 +236,7 @@ const One = ({ id }: { id: string }) => {
             </>
           ),
         },
+        method !== 'none' && !byDocument && !c.shared_by && { id: 'hops', label: 'hops.title', content: <ClientHops client={c} /> },
         server && {
           id: 'examples',
           label: 'tab.examples',

@@ -6,6 +6,7 @@ import { catalogue } from './de-catalogue'
 import { claimRules } from './de-claim-rules'
 import { scim } from './de-scim'
 import { crossApp } from './de-cross-app'
+import { hops } from './de-hops'
 import { webhooks } from './de-webhooks'
 import { documents } from './de-documents'
 import { operations } from './de-operations'
@@ -27,6 +28,7 @@ export const de: Record<Key, string> = {
   ...bin,
   ...catalogue,
   ...crossApp,
+  ...hops,
   ...webhooks,
   ...plans,
   ...scim,

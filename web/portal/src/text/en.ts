@@ -5,6 +5,7 @@ import { catalogue } from './en-catalogue'
 import { claimRules } from './en-claim-rules'
 import { scim } from './en-scim'
 import { crossApp } from './en-cross-app'
+import { hops } from './en-hops'
 import { webhooks } from './en-webhooks'
 import { documents } from './en-documents'
 import { operations } from './en-operations'
@@ -25,6 +26,7 @@ export const en = {
   ...bin,
   ...catalogue,
   ...crossApp,
+  ...hops,
   ...webhooks,
   ...plans,
   ...scim,

@@ -85,6 +85,7 @@ changes:
   token_exchange_audiences: *exchanging
   token_exchange_subjects: *exchanging
   token_exchange_impersonation: *exchanging
+  hops: {hops: [{from: other, to: other, from_api: other, to_api: other}]}
   tls_client_auth_san_dns: {token_endpoint_auth_method: tls_client_auth, tls_client_auth_san_dns: other.example}
   tls_client_auth_san_email: {token_endpoint_auth_method: tls_client_auth, tls_client_auth_san_email: other@other.example}
   tls_client_auth_san_ip: {token_endpoint_auth_method: tls_client_auth, tls_client_auth_san_ip: 192.0.2.1}
