@@ -3,9 +3,11 @@
 package integration
 
 import (
+	"context"
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,4 +113,25 @@ func BenchmarkWorkloadAsksAgain(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkThirdExchange exchanges a new token each time, as a service does. Give it a fixed count, such as -benchtime 20000x.
+func BenchmarkThirdExchange(b *testing.B) {
+	w := newExchangeEnv(b)
+	w.createClient("last", func(r *clients.Registration) { r.ExchangeSubjects = []string{orders} })
+	first := must(w.requestExchange("front", string(w.login("app", "read", "resource", api).Token), "audience", orders))(b)
+	seconds := make([]string, b.N)
+	for i := range seconds {
+		seconds[i] = string(must(w.requestExchange("back", string(first.Token)))(b).Token)
+	}
+
+	b.ReportAllocs()
+	b.ResetTimer()
+	began := cpuNanos(b)
+	pprof.Do(b.Context(), pprof.Labels("exchange", "third"), func(context.Context) {
+		for _, token := range seconds {
+			must(w.requestExchange("last", token, "audience", orders, "scope", "read"))(b)
+		}
+	})
+	b.ReportMetric(float64(cpuNanos(b)-began)/float64(b.N), "cpu-ns/op")
 }

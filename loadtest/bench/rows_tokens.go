@@ -42,6 +42,8 @@ func (s *testbed) tokenSetups() []rowSetup {
 		{"token_reuse_es256", s.prepareReuse(jwtClient("reuse", "ES256"))},
 		{"token_reuse_opaque", s.prepareReuse(opaqueClient("reuse"))},
 		{"introspect_30000_jwts", s.prepareJWTIntrospection},
+		{"third_exchange", s.prepareThirdExchange("chain", atLeader)},
+		{"third_exchange_other_node", s.prepareThirdExchange("chain-apart", atFollower)},
 		{"discovery", s.prepareDiscovery},
 	}
 }
