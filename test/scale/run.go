@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -137,7 +138,9 @@ func (r *run) compareNodes(ctx context.Context) error {
 		errs := make([]error, len(sums))
 		var nodes sync.WaitGroup
 		for i, n := range r.Cluster.Nodes {
-			nodes.Go(func() { sums[i], errs[i] = n.GetChecksum(ctx) })
+			patient := n.API
+			patient.HTTP = http.DefaultClient // the node reads its whole state
+			nodes.Go(func() { sums[i], errs[i] = patient.GetChecksum(ctx) })
 		}
 		nodes.Wait()
 		switch a, b, c := sums[0], sums[1], sums[2]; {

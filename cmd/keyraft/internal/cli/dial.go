@@ -71,6 +71,7 @@ type api struct {
 	dryRun          string       // if set, all requests go to the dry run with this ID
 	isDryRunLost    *atomic.Bool // set once a request has not reached the dry run's node, or has got no answer
 	message         string       // if set, the audit log shows it with each change
+	hasNoTimeout    bool         // callTimeout does not apply; see withoutTimeout
 }
 
 // secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
@@ -308,8 +309,11 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 }
 
 func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMessage, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
+	if !a.hasNoTimeout {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+	}
 
 	var body io.Reader
 	kind := ""

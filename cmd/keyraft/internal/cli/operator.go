@@ -87,7 +87,7 @@ func newChecksumCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft operator checksum --addr https://node2:9443",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			return api.run(cmd.Context(), admin.GetChecksum(), asObject)
+			return api.withoutTimeout().run(cmd.Context(), admin.GetChecksum(), asObject)
 		}),
 	}
 }

@@ -45,7 +45,7 @@ func (a *api) sendSnapshot(
 		req.Header.Set("Content-Type", "application/octet-stream")
 		req.Header.Set("Accept", "text/event-stream, application/json, application/problem+json")
 		req.ContentLength = f.Size()
-		resp, err = a.withoutHeaderTimeout().openStream(req, r, alive, stop)
+		resp, err = a.withoutTimeout().openStream(req, r, alive, stop)
 	}
 	sending.Stop()
 	isAnswered.Store(true)
@@ -74,8 +74,8 @@ func (a *api) sendSnapshot(
 	return result, nil, fmt.Errorf("%w; %s", err, advice)
 }
 
-// withoutHeaderTimeout returns a copy of a that leaves all time limits to watchStream.
-func (a *api) withoutHeaderTimeout() *api {
+// withoutTimeout returns a copy of a for work that grows with the state. A stream leaves all time limits to watchStream.
+func (a *api) withoutTimeout() *api {
 	transport, ok := a.http.Transport.(*http.Transport)
 	if !ok {
 		return a
@@ -87,6 +87,7 @@ func (a *api) withoutHeaderTimeout() *api {
 	patient, client := *a, *a.http
 	client.Transport = transport
 	patient.http = &client
+	patient.hasNoTimeout = true
 	return &patient
 }
 
