@@ -85,7 +85,7 @@ func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.
 		}
 	}})
 	if err != nil && !opts.DryRun {
-		b.log.Warn("a restore has failed", "error", err)
+		b.log.Warn("a restore has failed", "error", reasonOf(err))
 	}
 	return result, err
 }
@@ -212,10 +212,10 @@ func (x *restoration) awaitRestorable(ctx context.Context) {
 // install replaces the cluster's state. It pauses all writes, since one that is acknowledged meanwhile, such as a revocation, would
 // be lost.
 func (x *restoration) install(ctx context.Context, staged *fsm.StagedBackup) (member.RestoreResult, error) {
-	x.awaitRestorable(ctx)
-	if x.cfg.ReportedHead != nil { // before the pause, since it waits for members that hang; later heads are the leader's own
+	if x.cfg.ReportedHead != nil { // first, since it waits for members that hang; later heads are the leader's own
 		x.head = max(x.head, x.cfg.ReportedHead(ctx))
 	}
+	x.awaitRestorable(ctx)
 	if err := x.fsm.Flush(); err != nil { // so that the safety checkpoint has little left to flush
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
 	}

@@ -58,22 +58,27 @@ func (j *restoreJobs) end(result member.RestoreResult, err error, now time.Time)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	job := member.RestoreJob{Node: j.running.Node, BeganAt: j.running.BeganAt, EndedAt: now.Unix()}
-	refused, isRefused := errors.AsType[*member.RefusedError](err)
 	switch {
 	case err == nil:
 		job.State, job.Epoch, job.SafetyBackup = member.RestoreDone, result.Epoch, result.SafetyBackup
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		job.State, job.Error = member.RestoreUnknown, err.Error()
-	case isRefused:
-		job.State, job.Error = member.RestoreFailed, refused.Reason
 	default:
-		job.State, job.Error = member.RestoreFailed, err.Error()
+		job.State, job.Error = member.RestoreFailed, reasonOf(err)
 	}
 
 	if !j.running.DryRun {
 		j.last = job
 	}
 	j.running = member.RestoreJob{}
+}
+
+// reasonOf leaves out the general error that a refusal wraps for its status, which would name a wrong cause.
+func reasonOf(err error) string {
+	if refused, ok := errors.AsType[*member.RefusedError](err); ok {
+		return refused.Reason
+	}
+	return err.Error()
 }
 
 func (j *restoreJobs) newest() member.RestoreJob {

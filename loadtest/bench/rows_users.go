@@ -196,7 +196,8 @@ func (s *testbed) measureLife(ctx context.Context) (loadgen.Metrics, error) {
 	}, err
 }
 
-// measureSweep writes at a node while it deletes a second session and refresh token of every other user.
+// measureSweep writes at a node while it deletes a second session and refresh token of every other user. The node has all
+// cores, since on a single one the longest wait is that for a compaction's turns to end.
 func (s *testbed) measureSweep(ctx context.Context) (loadgen.Metrics, error) {
 	c, end, err := s.startCrowd(ctx, 1, crowd.Size{Users: s.o.userCount(), Expiring: s.o.userCount() / 2})
 	if err != nil {
@@ -204,9 +205,6 @@ func (s *testbed) measureSweep(ctx context.Context) (loadgen.Metrics, error) {
 	}
 	defer end()
 	node := c.Cluster.Nodes[0]
-	if err := s.pinProcess(node.Proc.PID()); err != nil {
-		return nil, err
-	}
 
 	if err := errors.Join(awaitCrowd(ctx, c), sleepContext(ctx, time.Until(c.ExpireAt)-time.Second)); err != nil {
 		return nil, err

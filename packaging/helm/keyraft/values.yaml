@@ -125,7 +125,7 @@ networkPolicy:
 
 # Kubernetes refuses a later change of these values. The guide shows how to enlarge the disks.
 persistence:
-  size: 10Gi # for up to a million users; see docs/operate/size.md
+  size: 10Gi # holds a million users, but not their audit log of a year; see docs/operate/size.md
   storageClass: "" # must be block storage; a node refuses a network file system
 
 drain:

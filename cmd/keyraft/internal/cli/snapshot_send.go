@@ -66,7 +66,7 @@ func (a *api) sendSnapshot(
 
 	// A node forgets a restore that its crash has cut short, and then shows the one before.
 	advice := "the outcome is unknown, since a restore goes on without this command; " +
-		"'keyraft operator status' shows how it has ended: it has failed if last_restore is missing or older than " +
+		"'keyraft operator status' shows how it has ended once the cluster is healthy: it has failed if last_restore is missing or older than " +
 		formatUnixTime(fmt.Append(nil, begun.Unix()))
 	if ctx.Err() != nil {
 		_, _ = fmt.Fprintln(a.io.Err, "keyraft: "+advice) // the error of an interruption is not printed

@@ -61,7 +61,8 @@ func TestARestoreFollowsItsEvents(t *testing.T) {
 	got = restoreAt(t, 0, sendEvents(progressEvent), hang)
 	assert.Equal(t, 1, got.code)
 	assert.Contains(t, got.err, "it ends early; the outcome is unknown")
-	assert.Contains(t, got.err, "'keyraft operator status' shows how it has ended: it has failed if last_restore is missing or older than 20")
+	assert.Contains(t, got.err, "'keyraft operator status' shows how it has ended once the cluster is healthy")
+	assert.Contains(t, got.err, "it has failed if last_restore is missing or older than 20")
 
 	unlisted := `{"result":{"changes":[{"kind":"user","outcome":"removed"}],"unlisted":[{"kind":"user","outcome":"removed","count":7}]}}`
 	assert.Contains(t, restoreAt(t, 0, sendEvents(unlisted), hang).out, "Changes: 8, of which 0 may give access.")
