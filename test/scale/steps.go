@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"time"
 
 	"github.com/keyraft/keyraft/loadtest/crowd"
+	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
@@ -96,15 +98,25 @@ func (r *run) outrun(ctx context.Context, leader *proc.Node) error {
 	// This is what a leader keeps by default for a follower that is down.
 	keptBytes, keptEntries := min(256<<20, first["keyraft_store_disk_bytes"]/4), 4096.0
 	for last, written := first, 0.0; err == nil; {
-		_, errLoad := r.Run(ctx, crowd.Load{Nodes: r.Running(), Connections: connections, Logins: steadyLogins, Count: 1000})
+		_, errLoad := r.Run(ctx, crowd.Load{Nodes: r.Running(), Connections: 1, Logins: steadyLogins, Count: 10})
+		errFill := lengthenLog(ctx, leader)
 		now, errNow := leader.ReadMetrics(ctx)
 		grown := now[sinceSnapshot] - last[sinceSnapshot]
-		if err = errors.Join(errLoad, errNow); grown < 0 && written > 1.25*keptBytes && last[applied] > first[applied]+keptEntries {
+		if err = errors.Join(errLoad, errFill, errNow); grown < 0 && written > 1.25*keptBytes && last[applied] > first[applied]+keptEntries {
 			break
 		}
 		last, written = now, written+max(grown, 0)
 	}
 	return err
+}
+
+// lengthenLog replaces one large row. Refreshes alone would take half an hour to write as much as a leader keeps.
+func lengthenLog(ctx context.Context, leader *proc.Node) error {
+	text := make([]byte, 300<<10)
+	_, _ = rand.Read(text) // never fails
+	document := fmt.Sprintf(`{"openapi": "3.0.3", "info": {"title": "filler", "version": "1"},
+		"paths": {"/a": {"get": {"description": "text %x", "responses": {"200": {"description": "OK"}}}}}}`, text)
+	return leader.WriteAdmin(ctx, admin.ImportAPI(admin.APIImport{Document: document}), nil)
 }
 
 func (r *run) killLeader(ctx context.Context) error {
