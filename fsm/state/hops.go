@@ -83,5 +83,6 @@ func hasHopFrom(scan scanner, tenant, api string) (bool, error) {
 
 // IncludesOwnScope reports whether a scope is one of Keyraft's own, or includes one. No hop gives it.
 func (v *View) IncludesOwnScope(tenant, scope string) bool {
-	return slices.ContainsFunc(v.WithIncluded(tenant, []string{scope}), func(name string) bool { return strings.HasPrefix(name, oauth.OwnScopes) })
+	isOwn := func(name string) bool { return strings.HasPrefix(name, oauth.OwnScopes) }
+	return slices.ContainsFunc(v.WithIncluded(tenant, []string{scope}), isOwn)
 }

@@ -59,7 +59,8 @@ func (f *hopFixture) signInAnn(scope string) string {
 }
 
 func (c *Client) sendHop(token string, pairs ...string) Response {
-	form := newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token_type", string(oauth.TypeAccessToken), "subject_token", token)
+	form := newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token_type", string(oauth.TypeAccessToken))
+	form.Set("subject_token", token)
 	return c.Send("POST", "/oauth2/token", overrideForm(form, pairs))
 }
 
@@ -192,8 +193,8 @@ func TestAHopTakesEveryKindOfAccessToken(t *testing.T) {
 		"scope": "orders:write", "skip_consent": true,
 	})
 	f.orders.takeHop(f.signInAnn("orders:write"), "scope", "orders:write")
-	assert.Contains(t, f.orders.sendHop(bound.Field("access_token"), "scope", "orders:write", "audience", "https://orders.example").Body, "hop",
-		"only a hop does without the key")
+	refusal := f.orders.sendHop(bound.Field("access_token"), "scope", "orders:write", "audience", "https://orders.example")
+	assert.Contains(t, refusal.Body, "keyraft hop create", "only a hop does without the key")
 	assert.Equal(t, "orders:write", f.orders.sendHop(f.signInAnn("orders:write")).Field("scope"), "what worked without the hop")
 }
 
@@ -321,12 +322,12 @@ func TestAHopLetsTheGatewayPassTheCallersToken(t *testing.T) {
 	proxy := f.runGateway(map[string]string{"proxy-listen": "127.0.0.1:0", "allow-backend": backend})["proxy_listen"]
 	token := f.signInAnn("orders:write")
 	caller := proxy.As("Bearer " + token)
-	assert.Equal(t, "orders /orders:write ", f.getCurrent(caller, "/orders/orders:write"))
+	assert.Equal(t, "orders /orders/orders:write ", f.getCurrent(caller, "/orders/orders:write"))
 
 	f.allow("orders", "orders:write", "pay:charge")
-	assert.Equal(t, "orders /orders:write Bearer "+token, f.getCurrent(caller, "/orders/orders:write"))
+	assert.Equal(t, "orders /orders/orders:write Bearer "+token, f.getCurrent(caller, "/orders/orders:write"))
 	f.allow("orders")
-	assert.Equal(t, "orders /orders:write ", f.getCurrent(caller, "/orders/orders:write"))
+	assert.Equal(t, "orders /orders/orders:write ", f.getCurrent(caller, "/orders/orders:write"))
 }
 
 func TestBadHopsAreRefused(t *testing.T) {

@@ -155,7 +155,9 @@ func (c *chain) startService(name, next, dir, command string) string {
 	c.call("POST", "/admin/v1/clients", object{"client_id": name, "grant_types": []string{}}, &client)
 	c.cli("gateway", "register", name, "--revocations-only", "--credential-out", file)
 
-	s := settings{Issuer: c.Nodes[0].Ready.Issuer, Audience: "https://" + name + ".example", Nodes: c.links, Instance: name, Bound: time.Minute}
+	s := settings{
+		Issuer: c.Nodes[0].Ready.Issuer, Audience: "https://" + name + ".example", Nodes: c.links, Instance: name, Bound: time.Minute,
+	}
 	env := append(s.env(), "PORT="+port, "KEYRAFT_CREDENTIAL_FILE="+file, "CLIENT_SECRET="+client.Secret, "NEXT_SERVICE="+next,
 		"JAVA_TOOL_OPTIONS="+testjava.QuickJVM)
 	startProgram(c.t, proc.Spec{Bin: "bash", Args: []string{"-c", "exec " + command}, Dir: dir, Env: env})
