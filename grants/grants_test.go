@@ -121,6 +121,7 @@ func (w spyGrant) Authorize(ctx context.Context, in *Input, out *Decision) error
 // for a client not registered for it. New grants are covered automatically.
 func TestEveryGrantPassesTheGate(t *testing.T) {
 	t.Parallel()
+	v := testnode.New(t, testnode.Options{}).LocalView()
 	for _, g := range DefaultGrants(&Config{}) {
 		tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{GrantTypes: []string{string(g.Type())}}}
 		client := &state.Client{Tenant: "default", Id: "a", GrantTypes: []string{string(g.Type())}}
@@ -143,7 +144,7 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 		for _, tt := range tests {
 			asked := false
 			p := &Pipeline{}
-			err := p.authorizeAndMint(context.Background(), nil, tt.tenant, tt.client, spyGrant{g, &asked},
+			err := p.authorizeAndMint(context.Background(), v, tt.tenant, tt.client, spyGrant{g, &asked},
 				&Request{Form: form{}}, new(tokenRequest), new(Response))
 			assert.ErrorIs(t, err, tt.want, "%s, %s", g.Type(), tt.name)
 			assert.False(t, asked, "%s, %s: the grant was called", g.Type(), tt.name)

@@ -20,7 +20,7 @@ const maxAdvisedHops = 3
 // adviseHop adds to the refusal of an exchange the command that would allow it. To be sure of that, it decides the request again, as if
 // the client had these hops.
 func (p *Pipeline) adviseHop(ctx context.Context, grant Grant, req *Request, x *tokenRequest, err error) error {
-	if grant.Type() != oauth.GrantTokenExchange || asksForIDJAG(grant, req.Form) {
+	if grant.Type() != oauth.GrantTokenExchange || asksForIDJAG(grant, req.Form) || req.Form.Get("subject_token") == "" {
 		return err
 	}
 
