@@ -88,12 +88,21 @@ type Caller struct {
 	stranger         stranger
 
 	holders [4]string // whose subscriptions count; the rest is empty
-	behind  string    // of whom only a block counts, each followed by a NUL byte
-	hops    string    // see Token.Hops
+	// behind lists the holders of whom only a block counts, each followed by a NUL byte, and then Token.Hops. One string for both keeps
+	// a gateway's cached tokens in their size class.
+	behind string
+}
+
+func (c *Caller) splitBehind() (holders, hops string) {
+	end := strings.LastIndexByte(c.behind, 0) + 1
+	return c.behind[:end], c.behind[end:]
 }
 
 // hasHopTo reports whether the token's client has got it by a hop to the API. Such a token has no scope but the hop's.
-func (c *Caller) hasHopTo(a *API) bool { return subscription.HasHop(c.hops, c.holders[0], a.Name) }
+func (c *Caller) hasHopTo(a *API) bool {
+	_, hops := c.splitBehind()
+	return subscription.HasHop(hops, c.holders[0], a.Name)
+}
 
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
@@ -108,9 +117,6 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 	c.hasUnnamedSource = subscription.IsUnnamed(c.holders[2])
 	if !m.Own && c.Application == "" {
 		c.stranger = stranger{is: true, namedOnly: m.NamedOnly, manager: m.ID}
-	}
-	if m.Own {
-		c.hops = token.Hops
 	}
 	if m.Own && token.APIKeyOf != "" {
 		token.Behind = append(slices.Clip(token.Behind), token.ClientID)
@@ -129,6 +135,9 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 				c.limitTo(s, isUser)
 			}
 		}
+	}
+	if m.Own {
+		c.behind += token.Hops
 	}
 	return c
 }
@@ -174,7 +183,8 @@ func callerOfKey(application, scope string, isSandbox bool) Caller {
 
 // Holders returns the clients and applications that decide about the caller, in the form in which subscriptions and subscribers name them.
 func (c *Caller) Holders() []string {
-	all := slices.Concat(c.holders[:], strings.Split(c.behind, "\x00"))
+	behind, _ := c.splitBehind()
+	all := slices.Concat(c.holders[:], strings.Split(behind, "\x00"))
 	return slices.DeleteFunc(all, func(holder string) bool { return holder == "" })
 }
 
@@ -197,7 +207,8 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 			return SubscriptionBlocked
 		}
 	}
-	for holder := range strings.SplitSeq(c.behind, "\x00") {
+	behind, _ := c.splitBehind()
+	for holder := range strings.SplitSeq(behind, "\x00") {
 		if t.findAccess(a, holder) == subscription.Blocked {
 			return SubscriptionBlocked
 		}
