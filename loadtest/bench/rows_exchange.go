@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/tools/proc"
@@ -14,8 +15,9 @@ const (
 	accessTokenType = "urn:ietf:params:oauth:token-type:access_token"
 	chainPassword   = "a long walk by the harbour"
 
-	// A round exchanges so many tokens once each. With a token that the node has seen before, it would measure the node's cache.
-	exchangesPerRound = 10_000
+	// A measurement gets one token for each such part of its time, and exchanges each once. With a token that the node has seen before,
+	// it would measure the node's cache.
+	timePerExchange = 500 * time.Microsecond
 )
 
 // exchangeChain is a user's app and three services, each of which passes her token on to the next. They have no hops, so that the
@@ -105,7 +107,7 @@ func (s *testbed) measureThirdExchange(ctx context.Context, chain exchangeChain,
 		return nil, err
 	}
 
-	count := s.o.sized(exchangesPerRound)
+	count := uint64(s.o.long / timePerExchange)
 	forms := make([][]byte, count)
 	err = s.newTraffic(signer, func(n uint64) loadgen.Request {
 		request := second
