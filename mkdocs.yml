@@ -75,6 +75,7 @@ nav:
           - guides/users/mail.md
           - guides/users/sign-up.md
           - guides/users/external-login.md
+          - guides/users/own-login.md
           - guides/users/signals.md
           - guides/users/directories.md
           - guides/users/scim.md
