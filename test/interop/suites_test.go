@@ -185,7 +185,7 @@ func lockedVersions(file string) (map[string]string, error) {
 
 // TestLockFilesNameNoRegistry checks that lock files leave the choice of registry to the machine.
 func TestLockFilesNameNoRegistry(t *testing.T) {
-	for _, suite := range []string{"browser", "clients", "mcp"} {
+	for _, suite := range []string{"browser", "clients", "mcp", "own-login"} {
 		text, err := os.ReadFile(filepath.Join(suite, "package-lock.json"))
 		require.NoError(t, err)
 		assert.NotContains(t, string(text), `"resolved"`, "%s names a registry; make it with npm's omit-lockfile-registry-resolved", suite)
