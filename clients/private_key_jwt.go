@@ -107,10 +107,11 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *
 
 	c, errCode := &t.Claims, oauth.InvalidClient
 	isFor := func(audience string) bool { return len(c.Audience) == 1 && c.Audience[0] == audience }
+	former := v.Tenant(client.GetTenant()).GetSettings().GetFormerTokenEndpoint()
 	endpoint := "" // that aud names
 	switch {
 	case isFor(issuer):
-	case isFor(oauth.EndpointURL(issuer, a.cfg.TokenPath)):
+	case isFor(oauth.EndpointURL(issuer, a.cfg.TokenPath)), former != "" && isFor(former):
 		endpoint = "the token endpoint"
 	case len(r.Endpoint) > 0 && isFor(oauth.EndpointURL(issuer, string(r.Endpoint))):
 		endpoint = "the endpoint that is called"

@@ -205,7 +205,8 @@ func TestTheReportShowsNoSecret(t *testing.T) {
 	t.Parallel()
 	public := strings.Fields(`access_token_format access_token_profile access_token_typ access_token_encrypted_alg access_token_encrypted_enc
 		access_token_encrypted_for id_token_claims id_token_alg id_token_encrypted_alg id_token_encrypted_enc password_help_url
-		password_help_text password_change_url bearer_token_file token_header token_type token display_token private_key_id access_token_marks`)
+		password_help_text password_change_url bearer_token_file token_header token_type token display_token private_key_id access_token_marks
+		former_token_endpoint`)
 	var check func(protoreflect.MessageDescriptor)
 	check = func(m protoreflect.MessageDescriptor) {
 		for i := range m.Fields().Len() {

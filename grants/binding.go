@@ -28,7 +28,9 @@ func (p *Pipeline) tokenBinding(
 		return b, nil
 	case x.dpopProof.JKT == "":
 		var err error
-		expect := verify.ProofExpect{Method: "POST", URL: oauth.EndpointURL(issuer, p.cfg.TokenPath)}
+		expect := verify.ProofExpect{
+			Method: "POST", URL: oauth.EndpointURL(issuer, p.cfg.TokenPath), FormerURL: tenant.GetSettings().GetFormerTokenEndpoint(),
+		}
 		x.dpopProof, err = p.cfg.Proofs.Read(v, tenant.GetId(), req.Proof, expect)
 		if err != nil {
 			return Binding{}, err

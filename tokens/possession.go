@@ -16,6 +16,7 @@ type Presented struct {
 	Proof         string // the DPoP header; "" for none
 	X5T           string // thumbprint of the certificate of the client; "" for none
 	Method, URL   string // must match the DPoP proof
+	FormerURL     string // the proof may name this in place of URL; "" for none
 	Session       string // ID of the portal's session that holds the admin token; "" for none
 }
 
@@ -71,7 +72,8 @@ func (p *DPoPVerifier) checkProof(ctx context.Context, v *state.View, s *Subject
 		return withDPoPChallenge(oauth.InvalidDPoPProof.With("the DPoP header with the proof is missing"))
 	}
 
-	read, err := p.Read(v, s.Tenant, shown.Proof, verify.ProofExpect{Method: shown.Method, URL: shown.URL, Token: shown.Token})
+	expect := verify.ProofExpect{Method: shown.Method, URL: shown.URL, FormerURL: shown.FormerURL, Token: shown.Token}
+	read, err := p.Read(v, s.Tenant, shown.Proof, expect)
 	if err != nil {
 		return withDPoPChallenge(err)
 	}

@@ -401,6 +401,8 @@ components:
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
         former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
+        former_token_endpoint: {type: string, nullable: true, maxLength: 500, description: "The URL of the former server's token endpoint, which DPoP proofs and client assertions may name in place of Keyraft's"}
+        former_userinfo_endpoint: {type: string, nullable: true, maxLength: 500, description: "The URL of the former server's userinfo endpoint, which DPoP proofs may name in place of Keyraft's"}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -482,6 +484,8 @@ components:
         outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
         former_keys: {type: object, description: The JWK set of the server that had this issuer before}
         former_keys_until: {type: integer, format: int64, description: 'When `former_keys` stop counting, in seconds since 1970'}
+        former_token_endpoint: {type: string, description: The URL at which the former server had its token endpoint}
+        former_userinfo_endpoint: {type: string, description: The URL at which the former server had its userinfo endpoint}
         id_token_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         refresh_grace: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         narrow_scopes: {type: boolean}

@@ -320,15 +320,17 @@ type TenantSettings struct {
 	SessionIdleLifetime   int64           `protobuf:"varint,41,opt,name=session_idle_lifetime,json=sessionIdleLifetime,proto3" json:"session_idle_lifetime,omitempty"`       // seconds without a visit or a refresh; 0 is the built-in default
 	RememberMe            string          `protobuf:"bytes,46,opt,name=remember_me,json=rememberMe,proto3" json:"remember_me,omitempty"`                                     // whether a session outlasts a closed browser. "": no; ask, or always
 	// The server that had the tenant's issuer before.
-	FormerKeys        []byte `protobuf:"bytes,34,opt,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`                       // its public keys, as a JWK set
-	FormerKeysUntil   int64  `protobuf:"varint,35,opt,name=former_keys_until,json=formerKeysUntil,proto3" json:"former_keys_until,omitempty"`     // seconds: when they stop counting
-	Wso2Compatibility bool   `protobuf:"varint,31,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"` // enable behavior that only clients written for WSO2 servers need
-	Wso2Gateways      bool   `protobuf:"varint,47,opt,name=wso2_gateways,json=wso2Gateways,proto3" json:"wso2_gateways,omitempty"`                // preview: WSO2's own gateways may load the tenant's data
-	IdJag             bool   `protobuf:"varint,48,opt,name=id_jag,json=idJag,proto3" json:"id_jag,omitempty"`                                     // preview: the tenant issues and accepts ID-JAGs
-	OperatesCluster   bool   `protobuf:"varint,32,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`       // default tenant only: its administrators are cluster operators
-	OutageBound       int64  `protobuf:"varint,33,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                   // seconds for which cut-off nodes and gateways go on; 0: off
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	FormerKeys             []byte `protobuf:"bytes,34,opt,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`                                         // its public keys, as a JWK set
+	FormerKeysUntil        int64  `protobuf:"varint,35,opt,name=former_keys_until,json=formerKeysUntil,proto3" json:"former_keys_until,omitempty"`                       // seconds: when they stop counting
+	FormerTokenEndpoint    string `protobuf:"bytes,2300,opt,name=former_token_endpoint,json=formerTokenEndpoint,proto3" json:"former_token_endpoint,omitempty"`          // a URL that DPoP proofs and client assertions may name
+	FormerUserinfoEndpoint string `protobuf:"bytes,2301,opt,name=former_userinfo_endpoint,json=formerUserinfoEndpoint,proto3" json:"former_userinfo_endpoint,omitempty"` // a URL that DPoP proofs may name
+	Wso2Compatibility      bool   `protobuf:"varint,31,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`                   // enable behavior that only clients written for WSO2 servers need
+	Wso2Gateways           bool   `protobuf:"varint,47,opt,name=wso2_gateways,json=wso2Gateways,proto3" json:"wso2_gateways,omitempty"`                                  // preview: WSO2's own gateways may load the tenant's data
+	IdJag                  bool   `protobuf:"varint,48,opt,name=id_jag,json=idJag,proto3" json:"id_jag,omitempty"`                                                       // preview: the tenant issues and accepts ID-JAGs
+	OperatesCluster        bool   `protobuf:"varint,32,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`                         // default tenant only: its administrators are cluster operators
+	OutageBound            int64  `protobuf:"varint,33,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                                     // seconds for which cut-off nodes and gateways go on; 0: off
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *TenantSettings) Reset() {
@@ -646,6 +648,20 @@ func (x *TenantSettings) GetFormerKeysUntil() int64 {
 		return x.FormerKeysUntil
 	}
 	return 0
+}
+
+func (x *TenantSettings) GetFormerTokenEndpoint() string {
+	if x != nil {
+		return x.FormerTokenEndpoint
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetFormerUserinfoEndpoint() string {
+	if x != nil {
+		return x.FormerUserinfoEndpoint
+	}
+	return ""
 }
 
 func (x *TenantSettings) GetWso2Compatibility() bool {
@@ -1319,7 +1335,7 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
 	"former_alg\x18\x02 \x01(\tR\tformerAlg\x12\x1f\n" +
 	"\vclient_algs\x18\x03 \x03(\tR\n" +
-	"clientAlgs\"\xce\x11\n" +
+	"clientAlgs\"\xce\x12\n" +
 	"\x0eTenantSettings\x12%\n" +
 	"\vsigning_alg\x18\x01 \x01(\tB\x04ȵ\x18\x04R\n" +
 	"signingAlg\x12/\n" +
@@ -1369,7 +1385,9 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"rememberMe\x12)\n" +
 	"\vformer_keys\x18\" \x01(\fB\b\xa8\xb5\x18\x01ȵ\x18\x0eR\n" +
 	"formerKeys\x120\n" +
-	"\x11former_keys_until\x18# \x01(\x03B\x04ȵ\x18\x0eR\x0fformerKeysUntil\x12-\n" +
+	"\x11former_keys_until\x18# \x01(\x03B\x04ȵ\x18\x0eR\x0fformerKeysUntil\x12=\n" +
+	"\x15former_token_endpoint\x18\xfc\x11 \x01(\tB\b\xa8\xb5\x18\x01ȵ\x18\x0eR\x13formerTokenEndpoint\x12?\n" +
+	"\x18former_userinfo_endpoint\x18\xfd\x11 \x01(\tB\x04ȵ\x18\x0eR\x16formerUserinfoEndpoint\x12-\n" +
 	"\x12wso2_compatibility\x18\x1f \x01(\bR\x11wso2Compatibility\x12#\n" +
 	"\rwso2_gateways\x18/ \x01(\bR\fwso2Gateways\x12\x15\n" +
 	"\x06id_jag\x180 \x01(\bR\x05idJag\x123\n" +

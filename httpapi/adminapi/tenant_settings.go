@@ -262,6 +262,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 	maps.Copy(known, passwordSettings())
 	maps.Copy(known, passwordHelpSettings())
 	maps.Copy(known, signUpSettings())
+	maps.Copy(known, formerEndpointSettings())
 	known["client_id_metadata_documents"] = func(s *state.TenantSettings, _ string, raw json.RawMessage) (err error) {
 		s.DocumentHosts, err = clients.ParseDocumentPolicy(raw)
 		return err
@@ -353,6 +354,8 @@ type settingsLine struct {
 	ClaimRules      []clients.ClaimRule `json:"claim_rules,omitempty" store:"ClaimRules"`
 	FormerKeys      json.RawMessage     `json:"former_keys,omitempty" store:"FormerKeys"`
 	FormerKeysUntil int64               `json:"former_keys_until,omitempty" store:"FormerKeysUntil"`
+	FormerTokenURL  string              `json:"former_token_endpoint,omitempty" store:"FormerTokenEndpoint"`
+	FormerUserinfo  string              `json:"former_userinfo_endpoint,omitempty" store:"FormerUserinfoEndpoint"`
 	passwordLine
 	passwordHelpLine
 	signUpLine

@@ -124,6 +124,7 @@ func (h *userinfo) verifyBinding(c *fasthttp.RequestCtx, v *state.View, s *token
 	nonce, err := h.proofs.CheckPossession(httpapi.Context(c), v, s, &tokens.Presented{
 		Scheme: auth.Scheme, Token: auth.Token, Proof: httpapi.DPoP(c), X5T: clients.CertThumbprint(cert),
 		Method: string(c.Method()), URL: oauth.EndpointURL(issuer, UserinfoPath),
+		FormerURL: v.Tenant(s.Tenant).GetSettings().GetFormerUserinfoEndpoint(),
 	})
 	httpapi.SetDPoPNonce(c, nonce)
 	return err

@@ -159,6 +159,8 @@ type ProofExpect struct {
 	URL    string // http or https; the query is ignored
 	Token  string // the accompanying access token, if any
 	Now    int64  // seconds
+
+	FormerURL string // where the same endpoint was before; a proxy leads it to URL. "" for none
 }
 
 // Check verifies that the proof is recent and matches the request (RFC 9449 §4.3, points 8, 9, 11 and 12). It
@@ -167,7 +169,7 @@ func (p *Proof) Check(e ProofExpect) error {
 	if p.Method != e.Method {
 		return fmt.Errorf("%w: htm must be %q", ErrProof, e.Method)
 	}
-	if !sameURL(p.URL, e.URL) {
+	if !sameURL(p.URL, e.URL) && !sameURL(p.URL, e.FormerURL) {
 		return fmt.Errorf("%w: htu must be the URL that the request is for, as the issuer's metadata writes it, without query", ErrProof)
 	}
 	switch {

@@ -5401,6 +5401,12 @@ type Tenant struct {
 	// FormerKeysUntil When `former_keys` stop counting, in seconds since 1970
 	FormerKeysUntil *int64 `json:"former_keys_until,omitzero"`
 
+	// FormerTokenEndpoint The URL at which the former server had its token endpoint
+	FormerTokenEndpoint string `json:"former_token_endpoint,omitzero"`
+
+	// FormerUserinfoEndpoint The URL at which the former server had its userinfo endpoint
+	FormerUserinfoEndpoint string `json:"former_userinfo_endpoint,omitzero"`
+
 	// Generation The version number in the ETag
 	Generation *int64   `json:"generation,omitzero"`
 	GrantTypes []string `json:"grant_types,omitzero"`
@@ -5548,6 +5554,12 @@ type TenantChange struct {
 
 	// FormerKeysUntil A time within two years, in seconds since 1970, as in RFC 3339, or as a date
 	FormerKeysUntil any `json:"former_keys_until,omitzero"`
+
+	// FormerTokenEndpoint The URL of the former server's token endpoint, which DPoP proofs and client assertions may name in place of Keyraft's
+	FormerTokenEndpoint string `json:"former_token_endpoint,omitzero"`
+
+	// FormerUserinfoEndpoint The URL of the former server's userinfo endpoint, which DPoP proofs may name in place of Keyraft's
+	FormerUserinfoEndpoint string `json:"former_userinfo_endpoint,omitzero"`
 
 	// Generation Read-only. An update may repeat the value that a GET returns
 	Generation any `json:"generation,omitzero"`
@@ -5728,6 +5740,12 @@ type TenantCreation struct {
 	// FormerKeysUntil A time within two years, in seconds since 1970, as in RFC 3339, or as a date
 	FormerKeysUntil any `json:"former_keys_until,omitzero"`
 
+	// FormerTokenEndpoint The URL of the former server's token endpoint, which DPoP proofs and client assertions may name in place of Keyraft's
+	FormerTokenEndpoint string `json:"former_token_endpoint,omitzero"`
+
+	// FormerUserinfoEndpoint The URL of the former server's userinfo endpoint, which DPoP proofs may name in place of Keyraft's
+	FormerUserinfoEndpoint string `json:"former_userinfo_endpoint,omitzero"`
+
 	// GrantTypes Allowed grant types. If omitted, the default grant types are allowed
 	GrantTypes []string `json:"grant_types,omitzero"`
 
@@ -5892,6 +5910,12 @@ type TenantSettings struct {
 	// FormerKeysUntil A time within two years, in seconds since 1970, as in RFC 3339, or as a date
 	FormerKeysUntil any `json:"former_keys_until,omitzero"`
 
+	// FormerTokenEndpoint The URL of the former server's token endpoint, which DPoP proofs and client assertions may name in place of Keyraft's
+	FormerTokenEndpoint string `json:"former_token_endpoint,omitzero"`
+
+	// FormerUserinfoEndpoint The URL of the former server's userinfo endpoint, which DPoP proofs may name in place of Keyraft's
+	FormerUserinfoEndpoint string `json:"former_userinfo_endpoint,omitzero"`
+
 	// GrantTypes Allowed grant types. If omitted, the default grant types are allowed
 	GrantTypes []string `json:"grant_types,omitzero"`
 
@@ -6035,9 +6059,15 @@ type TenantSettingsNow struct {
 	FormerKeys map[string]any `json:"former_keys,omitzero"`
 
 	// FormerKeysUntil When `former_keys` stop counting, in seconds since 1970
-	FormerKeysUntil *int64   `json:"former_keys_until,omitzero"`
-	GrantTypes      []string `json:"grant_types,omitzero"`
-	IDJag           *bool    `json:"id_jag,omitzero"`
+	FormerKeysUntil *int64 `json:"former_keys_until,omitzero"`
+
+	// FormerTokenEndpoint The URL at which the former server had its token endpoint
+	FormerTokenEndpoint string `json:"former_token_endpoint,omitzero"`
+
+	// FormerUserinfoEndpoint The URL at which the former server had its userinfo endpoint
+	FormerUserinfoEndpoint string   `json:"former_userinfo_endpoint,omitzero"`
+	GrantTypes             []string `json:"grant_types,omitzero"`
+	IDJag                  *bool    `json:"id_jag,omitzero"`
 
 	// IDTokenLifetime In seconds. Omitted if the default applies
 	IDTokenLifetime *int64 `json:"id_token_lifetime,omitzero"`

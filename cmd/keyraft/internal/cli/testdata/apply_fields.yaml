@@ -103,6 +103,8 @@ kinds:
     changes:
       former_keys: {former_keys: *signing, former_keys_until: "$NEXT_YEAR"}
       former_keys_until: {former_keys: *signing, former_keys_until: "$NEXT_YEAR"}
+      former_token_endpoint: {former_token_endpoint: "https://id.example/token"}
+      former_userinfo_endpoint: {former_userinfo_endpoint: "https://id.example/me"}
   Role: {path: /admin/v1/roles, objects: [{name: clerk}], fixed: [name]}
   Group: {path: /admin/v1/groups, objects: [{name: staff}], fixed: [name]}
   Scope: {path: /admin/v1/scopes, objects: [{name: read}], fixed: [name]}
