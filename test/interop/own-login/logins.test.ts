@@ -194,7 +194,7 @@ test("after the fraud system's receipt, no token of either app passes, nor one t
   await site.run(site.block('--id fraud'))
   for (const token of accessTokens) await waitFor(async () => (await askGateway(token)) === 'passes', () => 'the gateway refuses a token')
 
-  assert.match(await site.run(site.block('token revoke')), /edge/)
+  await site.revokeAsFraudSystem('84211')
 
   for (const token of accessTokens) assert.equal(await askGateway(token), 'revoked')
   for (const name of ['south', 'north', 'phone']) await assert.rejects(refresh(name), { error: 'invalid_grant' })

@@ -43,7 +43,7 @@ before(async () => {
   const jwks = { keys: [await exportJWK(publicKey)] }
   await writeFile(join(site.example, 'partner.jwks'), JSON.stringify(jwks))
   await site.run(`keyraft client create --id partner --auth-method private_key_jwt --jwks-file partner.jwks --scope "${site.scope}" \
-    --grant urn:ietf:params:oauth:grant-type:jwt-bearer,refresh_token --set skip_consent=true --set assertion_audience_token_endpoint=true`)
+    --grant refresh_token --set assertion_audience_token_endpoint=true`)
   const signer = oidc.PrivateKeyJwt(privateKey, { [oidc.modifyAssertion]: (_, claims) => void (claims.aud = `${site.issuer}/token`) })
 
   const secret = await site.readSecret('web')
@@ -210,7 +210,7 @@ test('a user who was revoked before she moved gets nothing, and her old access t
   assert.equal(await askGateway(holder.old.access_token), 'passes')
   await site.run(site.block('--id fraud'))
 
-  await site.run(site.block('token revoke').replace('84211', holder.sub))
+  await site.revokeAsFraudSystem(holder.sub)
 
   await assert.rejects(refresh(holder), { error: 'invalid_grant' })
   assert.notEqual(await askGateway(holder.old.access_token), 'passes')

@@ -149,6 +149,14 @@ export async function startGateway(flags = ''): Promise<(token: string) => Promi
   }
 }
 
+// revokeAsFraudSystem returns once it has a complete receipt, which on a busy machine may take a second call.
+export async function revokeAsFraudSystem(sub: string): Promise<void> {
+  let answer = ''
+  const revoke = async () => (answer = await run(block('/admin/v1/revocations').replace('84211', sub)))
+  await waitFor(async () => /"complete": *true/.test(await revoke()), () => answer)
+  assert.match(answer, /"edge"/)
+}
+
 // discover configures the stock library for a client. Without a secret, that is a public one.
 export function discover(id: string, secret?: string): Promise<oidc.Configuration> {
   const authentication = secret ? oidc.ClientSecretBasic(secret) : oidc.None()
