@@ -35,7 +35,8 @@ func (v *View) LoginsEndedAt(tenant string, markers []string) (at int64, err err
 // NoteEndedLogins remembers, until a time, that the logins with this marker have ended up to at. Both are Unix seconds.
 func (b *Batch) NoteEndedLogins(tenant, marker string, at, until int64) {
 	old := b.Deletion(tenant, endedLogins, marker)
-	b.PutDeletion(tenant, endedLogins, marker, &Deletion{LoginsBefore: max(at, old.GetLoginsBefore()), ExpiresAt: max(until, old.GetExpiresAt())})
+	row := &Deletion{LoginsBefore: max(at, old.GetLoginsBefore()), ExpiresAt: max(until, old.GetExpiresAt())}
+	b.PutDeletion(tenant, endedLogins, marker, row)
 }
 
 // redateEndedLogins keeps the logins after a reset of the clock from counting as ended.
