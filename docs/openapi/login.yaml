@@ -243,8 +243,8 @@ paths:
                 prompt: {$ref: 'oauth.yaml#/x-properties/prompt'}
                 max_age: {type: string, description: In seconds}
                 login_hint: {type: string}
-                identity_provider: {type: string, description: 'Leads straight to this provider, unless the client names one. An unknown name is ignored'}
-                kc_idp_hint: {type: string, description: Keycloak's name for `identity_provider`}
+                identity_provider: {$ref: 'oauth.yaml#/x-properties/identity_provider'}
+                kc_idp_hint: {$ref: 'oauth.yaml#/x-properties/kc_idp_hint'}
                 ui_locales: {type: string}
                 acr_values: {type: string}
                 id_token_hint: {type: string}

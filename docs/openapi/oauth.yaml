@@ -6,6 +6,8 @@ x-properties:
   code_challenge: {type: string, description: PKCE challenge (S256). Required for public clients}
   response_mode: {type: string, description: '`query`, `fragment` or `form_post`. Append `.jwt`, or use `jwt` alone, to get a signed response (JARM)'}
   prompt: {type: string, description: '`none`, or any combination of `login`, `consent` and `select_account`'}
+  identity_provider: {type: string, description: 'Leads straight to this provider, unless the client names one. An unknown name is ignored'}
+  kc_idp_hint: {type: string, description: Keycloak's name for `identity_provider`}
   claims: {type: string, description: 'JSON (OpenID Connect Core §5.5)'}
   authorization_details: {type: string, description: 'JSON array of objects with a type (RFC 9396)'}
   request: {type: string, description: A signed request object (RFC 9101). Parameters outside the object are ignored}
@@ -212,8 +214,8 @@ paths:
                 prompt: {$ref: '#/x-properties/prompt'}
                 max_age: {type: string, description: In seconds}
                 login_hint: {type: string}
-                identity_provider: {type: string, description: 'Leads straight to this provider, unless the client names one. An unknown name is ignored'}
-                kc_idp_hint: {type: string, description: Keycloak's name for `identity_provider`}
+                identity_provider: {$ref: '#/x-properties/identity_provider'}
+                kc_idp_hint: {$ref: '#/x-properties/kc_idp_hint'}
                 ui_locales: {type: string}
                 acr_values: {type: string}
                 id_token_hint: {type: string}

@@ -194,10 +194,11 @@ func checkListFlag(e *applyEnv, command, flag, first, second string) {
 		record := e.object(command + " " + flags)
 		delete(record, "known_secrets") // it tells of a group that has left
 
-		// This warning tells of the write, and not of the record.
+		// These warnings tell of the write, and not of the record.
 		warnings, _ := record["warnings"].([]any)
 		record["warnings"] = slices.DeleteFunc(append([]any{}, warnings...), func(warning any) bool {
-			return strings.HasPrefix(warning.(string), "plans: subscribers who had ")
+			text := warning.(string)
+			return strings.HasPrefix(text, "plans: subscribers who had ") || strings.HasPrefix(text, "assertion_clients: a login by assertion ")
 		})
 		return record
 	}

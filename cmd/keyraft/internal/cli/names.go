@@ -43,7 +43,7 @@ var kindsOfFlags = map[string]map[string]namedKind{
 	"bench":             {"client-id": kindClient},
 	"cross-app-rule":    {"client-id": kindClient, "sso-client-id": kindClient},
 	"gateway":           {"tenants": kindTenant},
-	"identity-provider": {"only-client": kindClient},
+	"identity-provider": {"only-client": kindClient, "assertion-client": kindClient},
 	"refusals":          {"client": kindClient},
 	"subscription":      {"application": kindApplication, "client-id": kindClient},
 	"token":             {"client-id": kindClient, "application": kindApplication, "api-key": kindAPIKey, "user": kindUser},

@@ -18,6 +18,7 @@ needs:
   - {kind: UserStore, name: other, spec: {type: ldap, urls: ["ldaps://other.example"], user_base: dc=other}}
   - {kind: KeyManager, name: outside, spec: {type: oidc, issuer: "https://outside.example", endpoints: {jwks: "https://outside.example/k"}}}
   - {kind: KerberosRealm, name: OTHER.EXAMPLE}
+  - {kind: IdentityProvider, name: other, spec: {issuer: "https://127.0.0.1:3", client_id: keyraft}}
   - {kind: TrustedIssuer, name: "https://other.example/x", spec: {jwks_uri: "https://other.example/keys"}}
 
 # Requests that change the field of this name, in any kind.
@@ -180,7 +181,8 @@ kinds:
     path: /admin/v1/agents
     objects:
       - {name: bot, spec: {owner: user-alice, purpose: Reads, expires_at: 4102444800, scope: openid}}
-    fixed: [client_id, client_secret_expires_at, enabled, client_name] # a stop has its own request, and name stands for client_name
+    # A stop has its own request, name stands for client_name, and an agent can have no hops.
+    fixed: [client_id, client_secret_expires_at, enabled, client_name, hops]
     staying: [approved]
     changes:
       owner: {owner: user-other}
