@@ -70,6 +70,9 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
 	s.noteRegistration(old, next)
+	if old == nil && isKeptInBin(next) && s.Counters().Level >= 3 {
+		s.NoteReturnedClient(next.GetTenant(), next.GetId(), s.now/1000)
+	}
 
 	r := command.Result{Generation: s.index}
 	if endsTokens(old, next) {

@@ -25,7 +25,13 @@ type formerToken struct {
 	until   int64  // Unix seconds: when its key stops counting
 	payload string // as the former server wrote it
 	refusal string // why it is not active, apart from revocations
+
+	// Whether it was issued after the last revocation of all the tenant's tokens, and after that of an earlier client with its ID.
+	isAfterTenantsEnd, isAfterClientsEnd bool
 }
+
+// formerClockLead is how many seconds a former server's clock may be ahead, without a token slipping through a revocation.
+const formerClockLead = 60
 
 // recognizeAny is recognizeToken that also knows the JWTs of a former server.
 func (i *Introspector) recognizeAny(v *state.View, token string) (h *ownToken, isOwn bool, err error) {
@@ -69,7 +75,34 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 	if after := tenant.GetSwitchOver().GetTokensAfter(); after != 0 && c.IssuedAt <= after {
 		h.former.refusal = "the token is from before the end of an earlier switch-over, whose revocations may be forgotten"
 	}
+	if err := h.passEarlierEnds(v, tenant); err != nil {
+		return nil, true, err
+	}
 	return h, true, nil
+}
+
+// passEarlierEnds places the token behind a revocation of all the tenant's tokens, a restore, and the deletion of an earlier client
+// with its ID, if its iat is later. Gateways then overlook all revocations up to those, so explainFormer checks them.
+func (h *ownToken) passEarlierEnds(v *state.View, tenant *state.Tenant) error {
+	pass := func(seq uint64, endedAt int64) bool {
+		if seq == 0 || endedAt == 0 {
+			return false
+		}
+		if seq > tenant.GetSwitchOver().GetHead() { // the token may have been accepted before, and a receipt has promised its end
+			endedAt += formerClockLead
+		}
+		if h.claims.IssuedAt <= endedAt {
+			return false
+		}
+		h.claims.Head = max(h.claims.Head, seq)
+		return true
+	}
+
+	all := v.Revocation(h.tenant, "", verify.KindKeyManager, ResidentKeyManager, 0)
+	h.former.isAfterTenantsEnd = pass(all.Seq, max(tenant.GetSessionsAfter(), v.Cluster().GetRestoredAt())/1000)
+	seq, returnedAt, err := v.ClientReturnedAt(h.tenant, h.claims.ClientID)
+	h.former.isAfterClientsEnd = pass(seq, returnedAt)
+	return err
 }
 
 // readFormerClaims finds the client and the scopes in c, and reports whether it is an access token that can be honored.
@@ -235,12 +268,19 @@ func (h *ownToken) dropRefusedAudiences(v *state.View, client *state.Client) {
 func explainFormer(v *state.View, h *ownToken) string {
 	// A revocation from before the switch-over counts too, as the token may be older still. Not so the markers, because
 	// a mere definition of a scope revokes one.
-	earlier := h.claims
-	earlier.Head = 0
-	earlier.DerivedFrom = slices.DeleteFunc(slices.Clone(earlier.DerivedFrom), func(target string) bool {
-		return strings.HasPrefix(target, state.MarkerKind+":")
+	isRevoked := false
+	verify.ForEachTarget(&h.claims, func(kind, target string) bool {
+		var head uint64
+		switch {
+		case kind == state.MarkerKind:
+			head = v.Tenant(h.tenant).GetSwitchOver().GetHead()
+		case kind == verify.KindKeyManager && h.former.isAfterTenantsEnd, kind == verify.KindClient && h.former.isAfterClientsEnd:
+			head = v.Revocation(h.tenant, "", kind, target, 0).Seq
+		}
+		_, isRevoked = v.IsRevoked(h.tenant, "", kind, target, head, h.claims.IssuedAt)
+		return !isRevoked
 	})
-	if h.former.refusal == "" && IsRevoked(v, h.tenant, &earlier) {
+	if h.former.refusal == "" && isRevoked {
 		return "the token was revoked"
 	}
 	return h.former.refusal

@@ -138,3 +138,40 @@ func TestAFormerTokenHasOnlyTheScopesThatItsUsersRolesGive(t *testing.T) {
 	s.patchUser("alice", object{"roles": []string{"payer"}})
 	assert.Equal(t, "read pay", s.api.Expect(200, "POST", "/oauth2/introspect", form).Field("scope"))
 }
+
+func TestAFormerTokenOutlivesAnEarlierEndOfItsClientsTokens(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*switchOver){
+		"revocation": func(s *switchOver) { s.Expect(200, "POST", "/admin/v1/revocations", object{"all": true}) },
+		"restore":    func(s *switchOver) { s.restoreBackup(s.takeBackup(), "") },
+		"new client": func(s *switchOver) {
+			s.Expect(204, "DELETE", "/admin/v1/clients/shop", nil)
+			s.createMachine("shop", object{"scope": "read"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &switchOver{gatewayFixture: newGatewayFixture(t), key: testproof.New(t)}
+			s.api = s.createMachine("api", object{"introspection": "any"})
+			s.createMachine("shop", object{"scope": "read"})
+			older := s.formerToken(nil)
+			end(s)
+			s.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": "gone"})
+			s.setFormerKeys(time.Now().Add(time.Hour))
+
+			later := time.Now().Unix() + 2
+			token := s.formerToken(object{"iat": later})
+			s.expectActive(true, token)
+			s.expectActive(false, older)
+			s.expectActive(false, s.formerToken(object{"iat": later, "sub": "gone"}))
+
+			s.Expect(200, "POST", "/admin/v1/revocations", object{"client_id": "shop"})
+			s.expectActive(false, token)
+
+			other := s.formerToken(object{"iat": later, "azp": "web", "aud": "web"})
+			s.expectActive(true, other)
+			s.Expect(200, "POST", "/admin/v1/revocations", object{"all": true})
+			s.expectActive(false, other)
+		})
+	}
+}
