@@ -48,6 +48,22 @@ func findHops(in *Input, hops []*state.Hop, s *presentedToken) (routes []hopRout
 	return routes
 }
 
+// explainUnfitHops returns the refusal of a client that can exchange s only by a hop, and has none for it.
+func explainUnfitHops(in *Input, s *presentedToken) error {
+	for _, h := range in.Client.HopsInForce() {
+		if !hasScope(s.local.Scope, h.GetFrom()) || in.Scope != "" && !hasScope(in.Scope, h.GetTo()) {
+			continue
+		}
+		for _, end := range [...][2]string{{h.GetFromApi(), h.GetFrom()}, {h.GetToApi(), h.GetTo()}} {
+			if listAudiencesOf(in, end[0], end[1]) == nil {
+				return oauth.UnauthorizedClient.Withf("the client's hop does not work, because the API %.100s no longer takes "+
+					"the scope %.100s in this server's tokens; ask the tenant's administrator", end[0], end[1])
+			}
+		}
+	}
+	return errOnlyHops
+}
+
 // asksForOrdinaryExchange reports whether a request without a scope is one that the client can make without a hop. A new hop must not
 // change its answer.
 func asksForOrdinaryExchange(in *Input, s *presentedToken) bool {

@@ -34,6 +34,12 @@ func (p *Pipeline) adviseHop(ctx context.Context, grant Grant, req *Request, x *
 
 	v := x.auth.View
 	tenant := v.Tenant(client.GetTenant())
+	isRegistered := slices.Contains(client.GetGrantTypes(), string(grant.Type()))
+	if !isRegistered && len(client.GetHops()) == 0 && errors.Is(err, oauth.UnauthorizedClient) && tenantAllows(tenant, grant.Type()) {
+		err = refusal.Sayingf("the client is not registered for the grant type %s, and has no hop; to let it call the next API for its "+
+			"callers, an administrator can run: keyraft hop create CLIENT --from SCOPE --to SCOPE", grant.Type())
+	}
+
 	missing := p.findMissingHops(v, tenant, client, req)
 	if missing == nil {
 		return err
@@ -70,6 +76,9 @@ func (p *Pipeline) findMissingHops(v *state.View, tenant *state.Tenant, client *
 
 	in := &Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Audience: audience}
 	s := presentOwn(found, found.Audience)
+	if s.client == client.GetId() { // it has sent its own token in place of its caller's
+		return nil
+	}
 	for _, to := range listWantedScopes(in, req.Scope) {
 		in.Scope = to
 		if findHops(in, client.GetHops(), s) != nil {

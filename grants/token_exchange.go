@@ -278,7 +278,7 @@ func admitOwn(in *Input, role string, found *tokens.TokenInfo) (*presentedToken,
 			return s, nil
 		}
 		if in.notRegistered != nil {
-			return nil, errOnlyHops
+			return nil, explainUnfitHops(in, s)
 		}
 	}
 

@@ -66,6 +66,9 @@ func ListCallers(ctx context.Context, v *state.View, api *state.API, uses counts
 			return nil, err
 		}
 	}
+	if err := l.addHops(); err != nil {
+		return nil, err
+	}
 	slices.SortStableFunc(l.rows, func(a, b Access) int {
 		return cmp.Or(strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), strings.Compare(a.Application, b.Application))
 	})

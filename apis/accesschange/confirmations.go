@@ -43,6 +43,7 @@ const (
 	tokensEnd        = "tokens_end"
 	issuerTokensEnd  = "issuer_tokens_end"
 	issuerIsManaged  = "issuer_is_managed"
+	hopsEnd          = "hops_end"
 	secretEnds       = "secret_ends"
 	rolesByNameEnd   = "roles_by_name_end"
 	callersGain      = "callers_gain"
@@ -70,6 +71,7 @@ var meanings = map[string]struct{ effect, detail string }{
 	tokensEnd:       {loss, "the access tokens of {record} end before their time, and a caller may fail until it asks for a new one"},
 	issuerTokensEnd: {loss, "the tokens that were issued for the JWTs of {record} end; clients that use it: {about}"},
 	issuerIsManaged: {loss, "the JWTs of {record} must now also pass the key manager {about}, so its clients may get no more tokens"},
+	hopsEnd:         {loss, "{record} loses these hops: {about}"},
 	secretEnds:      {loss, "the previous secret still works for {record} and may be in use, and a new one ends it at once"},
 	rolesByNameEnd:  {loss, "this ends roles_by_name at {record}, so users may lose roles; 'roles_by_name: true' keeps it"},
 	CutsOffAccounts: {effect: loss},

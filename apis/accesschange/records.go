@@ -33,6 +33,7 @@ func (x *comparison) confirmRecords(written []subject) error {
 	}
 
 	x.confirmEndedTokens(written)
+	x.confirmEndedHops(written)
 	if slices.ContainsFunc(written, func(s subject) bool { return s.issuer != "" || s.manager != "" }) {
 		x.confirmIssuers()
 	}

@@ -408,7 +408,7 @@ components:
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that count in a token for itself"}
         user_scopes: {type: array, items: {type: string}, description: Those that count in the token of a user who has the roles for them}
         plan: {type: string, description: The plan that limits it}
-        granted_by: {type: string, enum: [approver, rule, open, public], description: "`rule` is the API's self-service, and `open` means that it needs no subscription"}
+        granted_by: {type: string, enum: [approver, rule, open, public, hop], description: "`rule` is the API's self-service, and `open` means that it needs no subscription"}
         approved_by: {type: string, description: As the audit log names her}
         granted_at: {type: integer, format: int64}
         last_used_at: {type: integer, format: int64, description: 'The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type'}

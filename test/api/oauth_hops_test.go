@@ -370,3 +370,56 @@ func TestADeveloperKeepsHerKeysHopsButSetsNone(t *testing.T) {
 	assert.Equal(t, false, f.Expect(200, "GET", "/admin/v1/clients/"+id, nil).JSON["approved"], "an approval would give it more")
 	assert.Empty(t, f.reasonAt("pay:charge", service.takeHop(f.signInAnn("orders:write"))))
 }
+
+func TestEndingAHopByAnotherRecordNeedsAYes(t *testing.T) {
+	t.Parallel()
+	f := newHopFixture(t)
+	f.allow("orders", "orders:write", "pay:charge")
+	f.allow("pay", "pay:charge", "books:add")
+	listHops := func(method, target string, body any) (hops []string) {
+		for _, c := range f.tryWrite(method, "/admin/v1/"+target, body).Confirmations {
+			if c.Reason == "hops_end" {
+				hops = append(hops, c.Name+": "+c.About)
+			}
+		}
+		return hops
+	}
+
+	const withoutScopes = `{"operations":[{"path":"/other"}]}`
+	both := []string{"orders: orders:write -> pay:charge", "pay: pay:charge -> books:add"}
+	assert.ElementsMatch(t, both, listHops("DELETE", "apis/pay", nil))
+	assert.ElementsMatch(t, both, listHops("PATCH", "apis/pay", withoutScopes))
+	assert.Empty(t, listHops("PATCH", "apis/pay", `{"enabled":false}`))
+	assert.Empty(t, listHops("PATCH", "clients/pay", `{"hops":[]}`))
+	assert.Empty(t, listHops("DELETE", "clients/pay", nil))
+
+	stopped := f.runCLI("api", "delete", "pay")
+	assert.Equal(t, 1, stopped.code)
+	assert.Contains(t, stopped.err, `needs a yes: the client "orders" loses these hops: orders:write -> pay:charge`)
+
+	f.patch("apis/pay", 200, withoutScopes)
+	assert.Contains(t, f.orders.sendHop(f.signInAnn("orders:write")).Body, "the API pay no longer takes the scope pay:charge")
+	assert.ElementsMatch(t, both, listHops("DELETE", "scopes/pay:charge", nil))
+}
+
+func TestTheAccessReportListsCallersByHop(t *testing.T) {
+	t.Parallel()
+	f := newHopFixture(t)
+	f.allow("orders", "orders:write", "pay:charge", "orders:read", "pay:charge")
+	rows := f.Expect(200, "GET", "/admin/v1/apis/pay/access", nil).JSON["items"].([]any)
+	require.Len(t, rows, 1)
+	assert.Subset(t, rows[0], object{"client_id": "orders", "granted_by": "hop", "user_scopes": []any{"pay:charge"}})
+
+	f.subscribe("pay", object{"client_id": "orders", "state": "blocked"})
+	assert.Empty(t, f.Expect(200, "GET", "/admin/v1/apis/pay/access", nil).JSON["items"])
+}
+
+func TestARefusalGuessesNoHopThatItCannotKnow(t *testing.T) {
+	t.Parallel()
+	f := newHopFixture(t)
+	token := f.signInAnn("orders:write")
+	assert.Contains(t, f.orders.sendHop(token).Body, "keyraft hop create CLIENT --from SCOPE --to SCOPE")
+
+	f.allow("orders", "orders:write", "pay:charge")
+	assert.NotContains(t, f.orders.sendHop(f.orders.takeHop(token), "scope", "pay:charge").Body, "keyraft hop")
+}

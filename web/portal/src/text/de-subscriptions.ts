@@ -24,6 +24,7 @@ export const subscriptions = {
   'report.kind.anonymous': 'Alle, ohne Token',
   'report.by.approver': 'Genehmigung',
   'report.by.rule': 'Selbstbedienung',
+  'report.by.hop': 'Ein Hop',
   'report.by.open': 'Die API ist offen',
   'report.by.public': 'Öffentliche Operationen',
   'report.used.never': 'Nicht in 24 Monaten',
@@ -167,6 +168,7 @@ export const subscriptions = {
   'confirm.issuer_tokens_end': 'Die Tokens, die für JWTs von {name} ausgestellt wurden, enden. Clients, die ihn nutzen: {about}',
   'confirm.issuer_is_managed':
     'Die JWTs von {name} müssen nun auch beim Key-Manager {about} bestehen. Seine Clients erhalten vielleicht keine Tokens mehr.',
+  'confirm.hops_end': '{name} verliert diese Hops: {about}',
   'confirm.secret_ends': 'Das vorherige Secret gilt noch und ist vielleicht in Gebrauch. Ein neues Secret beendet es sofort.',
   'confirm.roles_by_name_end': '{name} vergibt keine Rollen mehr nach ihrem Namen, sodass Benutzer Rollen verlieren können.',
   'confirm.cuts_off_accounts': 'Personen können ihre Konten bei {name} verlieren, da sich {about} ändert. Konten: {n}',
