@@ -36,6 +36,9 @@ func (r *Registry) PreviewRegistration(
 	effective := draft.withDefaults()
 
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
+	p.Warnings = slices.DeleteFunc(p.Warnings, func(w *validation.FieldError) bool {
+		return isMootWarning(v, tenant, draft.ClientID, w.Detail)
+	})
 	switch taken := v.Client(tenant, draft.ClientID) != nil; {
 	case old != nil && draft.ClientID != old.GetId():
 		p.Problems = append(p.Problems, metadataError("client_id", "an id never changes; register a new client"))
@@ -138,6 +141,7 @@ func unapprovedWarning(setting string) string {
 // Describe converts a stored client to its API form, with what depends on the time and on the tenant's scopes.
 func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 	out := FromClient(c)
+	out.Warnings = slices.DeleteFunc(out.Warnings, func(w string) bool { return isMootWarning(v, c.GetTenant(), c.GetId(), w) })
 	out.describeSecrets(c, max(now.UnixMilli(), v.Clock()))
 	if hasSlowHash(c) {
 		w := "client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters"

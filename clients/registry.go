@@ -114,6 +114,9 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 	if err := completeHops(v, old, c); err != nil {
 		return nil, err
 	}
+	if err := checkRevokeScope(v, old, c); err != nil {
+		return nil, err
+	}
 	if old == nil {
 		if err := checkNoUser(v, tenant, c.GetId()); err != nil {
 			return nil, err

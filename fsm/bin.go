@@ -160,7 +160,7 @@ func (s step) partsOfClient(c *state.Client) []*state.BinPart {
 			parts = append(parts, &state.BinPart{TrustedIssuer: issuer.RecordName()})
 		}
 	}
-	return parts
+	return append(parts, s.assertionParts(c)...)
 }
 
 // binUser keeps a user with her factors and linked accounts. Her sessions and consents end.

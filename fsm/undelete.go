@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -192,10 +193,12 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 	return command.Accepted
 }
 
-// returnToIssuers gives a client its place back in the trusted issuers that named it.
+// returnToIssuers gives a client its place back in the trusted issuers and identity providers that named it.
 func (u undeletion) returnToIssuers(c *state.Client) {
 	for _, p := range u.parts {
-		if issuer := u.TrustedIssuer(c.GetTenant(), p.GetTrustedIssuer()); issuer != nil {
+		if strings.HasPrefix(p.GetTrustedIssuer(), placePrefix) {
+			u.returnToProvider(c, p.GetTrustedIssuer())
+		} else if issuer := u.TrustedIssuer(c.GetTenant(), p.GetTrustedIssuer()); issuer != nil {
 			u.renameInIssuer(issuer, state.DeletedClientID(c.GetId()), c.GetId())
 		}
 	}

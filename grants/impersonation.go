@@ -29,6 +29,9 @@ var foreignParameters = [...]struct {
 
 // refuseForeignParameters looks only at the grants in which other servers take these parameters.
 func refuseForeignParameters(grant oauth.GrantType, form Form) error {
+	if (grant == oauth.GrantJWTBearer || grant == oauth.GrantSAML2Bearer) && form.Get("actor_token") != "" {
+		return oauth.InvalidRequest.With("this grant type takes no actor_token; to act for a user, send it in a token exchange")
+	}
 	if grant != oauth.GrantTokenExchange && grant != oauth.GrantJWTBearer {
 		return nil
 	}

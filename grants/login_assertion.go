@@ -28,6 +28,21 @@ func mayPresentLogins(v *state.View, client *state.Client, grant oauth.GrantType
 	})
 }
 
+// explainUnlisted returns the refusal of a client that lacks the grant type, and that no provider lists. For a login assertion, the
+// grant type is not what is missing.
+func explainUnlisted(client *state.Client, grant oauth.GrantType, form Form, refusal error) error {
+	switch {
+	case client.GetSharedBy() != "":
+	case grant == oauth.GrantJWTBearer && federation.ParseLoginJWT(form.Get("assertion")) != nil:
+		return oauth.UnauthorizedClient.With("no identity provider lists this client in assertion_clients, so it may not present " +
+			"login assertions; ask the tenant's administrator")
+	case grant == oauth.GrantSAML2Bearer: // such a client gets no XML parsed
+		return oauth.UnauthorizedClient.Withf("the client is not registered for the grant type %s, and no identity provider lists it in "+
+			"assertion_clients; ask the tenant's administrator", grant)
+	}
+	return refusal
+}
+
 func (c *Config) presenterOf(in *Input) federation.Presenter {
 	return federation.Presenter{Client: in.Client, Issuer: in.Issuer, TokenEndpoint: oauth.EndpointURL(in.Issuer, c.TokenPath)}
 }

@@ -24,9 +24,12 @@ func (p *Pipeline) authorize(
 
 	var notRegistered error
 	err = checkAllowed(tenant, client, grant.Type())
-	if errors.Is(err, oauth.UnauthorizedClient) && tenantAllows(tenant, grant.Type()) &&
-		(mayPresentLogins(v, client, grant.Type()) || mayExchangeByHop(client, grant, req.Form)) {
-		notRegistered, err = err, nil
+	if errors.Is(err, oauth.UnauthorizedClient) && tenantAllows(tenant, grant.Type()) {
+		if mayPresentLogins(v, client, grant.Type()) || mayExchangeByHop(client, grant, req.Form) {
+			notRegistered, err = err, nil
+		} else {
+			err = explainUnlisted(client, grant.Type(), req.Form, err)
+		}
 	}
 	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
 		return err

@@ -23,6 +23,7 @@ const maxClientScan = 100_000
 type resolvedTarget struct {
 	targets   []tokens.Target // to be revoked, in order
 	user      *state.User     // nil: none
+	isByName  bool            // the subject is the name of user
 	session   *state.Session
 	clients   []string
 	elsewhere []state.ExternalRevocation // at other key managers
@@ -110,7 +111,7 @@ func (r *request) revokedBefore(kind, target string) bool {
 func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force bool) error {
 	user, err := r.view.UserBySubject(r.tenant, t.Subject)
 	byName := user == nil && err == nil
-	if byName {
+	if byName && !r.caller.IsRevoker() { // its subjects are another server's, and match a name here only by chance
 		if key, parseErr := identity.FoldName(t.Subject); parseErr == nil {
 			user, err = r.view.UserByName(r.tenant, key)
 		}
@@ -124,7 +125,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		if err != nil {
 			return err
 		}
-		n.user = user
+		n.user, n.isByName = user, byName
 		n.subjects = 1 + len(pairwise)
 		if byName {
 			n.targets[0].Subject = user.GetId()
@@ -158,11 +159,8 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		n.targets = append(n.targets, *t)
 	case !literal && user == nil && n.user != nil: // only her provider calls her that
 		n.targets = n.targets[1:]
-	case !literal && n.user == nil && !r.expectsNewcomers():
-		return a.unknownSubject(r, t.Subject)
 	case !literal && n.user == nil:
-		n.warnings = append(n.warnings, "nobody has this subject here yet, so check its spelling; "+
-			"its earlier logins at a provider and its tokens from a former server are refused from now on")
+		return a.expectNewcomer(r, n, t.Subject)
 	}
 	return nil
 }

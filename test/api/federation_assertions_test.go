@@ -454,3 +454,80 @@ func TestLoginAssertionWorksOnceInACluster(t *testing.T) {
 		assert.Equal(t, subjects[0], subject)
 	}
 }
+
+func TestARevocationCountsWhileTheProviderTakesNoAssertions(t *testing.T) {
+	t.Parallel()
+	for name, around := range map[string]func(f assertingFixture, revoke func(query string)){
+		"in the bin": func(f assertingFixture, revoke func(string)) {
+			f.Await(204, "DELETE", "/admin/v1/"+corpProvider, nil)
+			revoke("")
+			f.Await(200, "POST", "/admin/v1/"+corpProvider+"/undelete", nil)
+			f.changeCorp(object{"enabled": true})
+		},
+		"without clients": func(f assertingFixture, revoke func(string)) {
+			f.changeCorp(object{"assertion_clients": nil})
+			revoke("?force=true")
+			f.changeCorp(object{"assertion_clients": []string{"phone"}})
+		},
+		"beside a user of that name": func(f assertingFixture, revoke func(string)) {
+			f.create("users", object{"username": "84211", "password": phrase})
+			revoke("")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newAssertingFixture(t, nil)
+			around(f, func(query string) { f.Await(200, "POST", "/admin/v1/revocations"+query, object{"subject": "84211"}) })
+			f.expectRefused(object{"sub": "84211"}, "logins were ended")
+			f.present(200, f.assertion(object{"sub": "eve"}))
+		})
+	}
+}
+
+func TestAnUndeletedClientPresentsLoginsAgain(t *testing.T) {
+	t.Parallel()
+	for _, withProvider := range []bool{false, true} {
+		f := newAssertingFixture(t, nil)
+		f.Await(204, "DELETE", "/admin/v1/clients/phone", nil)
+		if withProvider {
+			f.Await(204, "DELETE", "/admin/v1/"+corpProvider, nil)
+		}
+		f.Await(200, "POST", "/admin/v1/clients/phone/undelete", nil)
+		f.Await(200, "PATCH", "/admin/v1/clients/phone", object{"enabled": true})
+		if withProvider {
+			assert.Contains(t, f.present(400, f.assertion(nil)).Body, "no identity provider lists this client in assertion_clients")
+			f.Await(200, "POST", "/admin/v1/"+corpProvider+"/undelete", nil)
+			f.changeCorp(object{"enabled": true})
+		}
+		f.present(200, f.assertion(nil))
+	}
+}
+
+func TestPruningSparesAClientThatAProvidersFileLists(t *testing.T) {
+	t.Parallel()
+	apply := newFixture(t).applyFolder()
+	const provider = "kind: IdentityProvider\nname: corp\nspec: {issuer: 'https://corp.invalid', client_id: k, assertion_clients: [job]}\n"
+	first := apply(provider+"---\nkind: Client\nname: job\nspec: {grant_types: [client_credentials]}\n", "--yes")
+	require.Zero(t, first.code, first.err)
+	assert.Contains(t, apply(provider, "--prune", "--yes").err, `--prune would delete "job"`)
+}
+
+func TestAListedClientIsNotToldThatItsRefreshGrantIsUseless(t *testing.T) {
+	t.Parallel()
+	f := newAssertingFixture(t, object{"assertion_clients": []string{"tablet"}})
+	create := func(id string) string {
+		client := object{"client_id": id, "token_endpoint_auth_method": "none", "grant_types": []string{"refresh_token"}}
+		return f.Await(201, "POST", "/admin/v1/clients", client).Body
+	}
+	assert.NotContains(t, create("tablet"), "has no effect")
+	assert.Contains(t, create("watch"), "has no effect")
+}
+
+func TestABearerGrantRefusesAnActorToken(t *testing.T) {
+	t.Parallel()
+	f := newAssertingFixture(t, nil)
+	for _, grant := range []oauth.GrantType{oauth.GrantJWTBearer, oauth.GrantSAML2Bearer} {
+		got := f.present(400, f.assertion(nil), "grant_type", string(grant), "actor_token", "clerk")
+		assert.Contains(t, got.Body, "takes no actor_token", grant)
+	}
+}

@@ -117,3 +117,19 @@ func TestOnlyAClientThatWasGivenTheBuiltInScopeRevokes(t *testing.T) {
 	s.patch("scopes/keyraft:revoke", 200, `{"description":"Our own"}`)
 	revoke(403, job.askOwnToken("scope", "keyraft:revoke"))
 }
+
+func TestARevokerReachesNobodyByHerUserName(t *testing.T) {
+	forEachRevoker(t, func(t *testing.T, p *fakeProvider, revoker *Client) {
+		bystander := p.newBrowser()
+		expectAccountPage(t, p.openAccount(bystander))
+		done := revoker.Expect(200, "POST", revocationsWithReceipt, object{"subject": "alice"})
+		assert.Zero(t, done.JSON["found"].(object)["users"])
+		expectAccountPage(t, bystander.Open(t, "/account"))
+	})
+}
+
+func TestAtLevel2ARevokingClientIsRefused(t *testing.T) {
+	t.Parallel()
+	client := object{"client_id": "fraud", "grant_types": []string{"client_credentials"}, "scope": "keyraft:revoke"}
+	assert.Contains(t, newLevel2Fixture(t).Expect(400, "POST", "/admin/v1/clients", client).Body, "needs feature level 3")
+}

@@ -168,6 +168,7 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 
 func (p *Plan) checkStep(ctx context.Context, s *Step, deleted map[identity]bool) error {
 	p.checkUnnamedMembers(s)
+	p.checkAssertionClients(s, deleted)
 	if err := p.checkAPIOfScope(ctx, s, deleted); err != nil {
 		return err
 	}
@@ -178,6 +179,21 @@ func (p *Plan) checkStep(ctx context.Context, s *Step, deleted map[identity]bool
 		return nil
 	}
 	return p.checkChange(ctx, s)
+}
+
+// checkAssertionClients refuses to prune a client that a provider's file lists. That is no reference, since the client need not exist.
+func (p *Plan) checkAssertionClients(s *Step, deleted map[identity]bool) {
+	r := reference{path: "assertion_clients", kind: kindClient}
+	for _, name := range r.namesIn(s.doc.spec) {
+		if deleted[r.identify(s.tenant, name)] {
+			p.refusePruned(s, r, name)
+		}
+	}
+}
+
+func (p *Plan) refusePruned(s *Step, r reference, name string) {
+	p.problems.add(s.doc.locate(r.path), "%s: --prune would delete %s, which this %s still uses; remove it here too",
+		r.path, formatValue(name), s.kind.noun)
 }
 
 // mayNameMissingObjects reports whether the server skips the check of an object's references. It does so for a
@@ -204,7 +220,7 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 			}
 
 			if deleted[id] {
-				p.problems.add(s.doc.locate(r.path), "%s: --prune would delete %s, which this %s still uses; remove it here too", r.path, formatValue(name), s.kind.noun)
+				p.refusePruned(s, r, name)
 				continue
 			}
 			if p.described[id] != nil || s.live != nil && slices.Contains(r.namesIn(s.live.members), name) {
