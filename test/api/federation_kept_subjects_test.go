@@ -49,9 +49,13 @@ func TestANewAccountKeepsItsSubject(t *testing.T) {
 		p.expectCLI(0, "user", "disable", "--yes", "--", subject)
 		assert.False(t, p.isActiveToken(token), subject)
 	}
-	for _, subject := range []string{"client web", "..", "a/b", "5%", "~x", "ä", "a\nb", strings.Repeat("x", 256)} {
+	for _, subject := range []string{"client web", "..", "a/b", "5%", "~x", "ä", strings.Repeat("x", 256)} {
 		p.expectHolder(subject, "cannot be a user's id")
 	}
+
+	p.Browser = p.newBrowser()
+	page, _ := p.followButton(p.Open(t, authorizePath()), object{"sub": "a\nb"})
+	assert.Contains(t, page.Text, "holds a control character", "no token with such a subject is read at all")
 }
 
 func TestAKeptSubjectIsNobodyElses(t *testing.T) {

@@ -44,7 +44,7 @@ var leftOut = map[string]string{
 	"It changes nothing": `introspect userinfoByForm checkSession gatewayIntrospect askPeer explain previewRevocation
 		previewClient previewTokens previewClientChange previewPermissions previewClaims previewApplicationKey createDryRun deleteDryRun
 		checkUserStore checkKeyManager checkIdentityProvider checkServiceProvider checkTrustedIssuer checkKerberosRealm discoverKeyManager
-		beginCheckSignIn gatewayGetNames updateWSO2Subscription
+		beginCheckSignIn gatewayGetNames rewriteFormerToken updateWSO2Subscription
 		wso2DiscoverKeyManager wso2GenerateClaims scimSearch scimSearchUsers scimSearchGroups scimPostBulk scimPostMe scimPutMe scimPatchMe
 		scimDeleteMe watchCluster sendTestMail`,
 
