@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -38,38 +37,28 @@ func (s step) unlistAssertionClient(c *state.Client) {
 	}
 }
 
-// placePrefix begins the BinPart.TrustedIssuer that stands for a client's place in assertion_clients. No trusted issuer has such a name.
-const placePrefix = "\x00assertion client\x00"
-
-func placeAt(p *state.IdentityProvider, c *state.Client) string {
-	return placePrefix + c.GetId() + "\x00" + p.GetName() + "\x00" + p.GetId()
-}
-
 // assertionParts returns the places that unlistAssertionClient takes from a client.
 func (s step) assertionParts(c *state.Client) (parts []*state.BinPart) {
 	for _, p := range s.IdentityProviders(c.GetTenant()) {
 		if slices.Contains(p.GetAssertionClients(), c.GetId()) {
-			parts = append(parts, &state.BinPart{TrustedIssuer: placeAt(p, c)})
+			place := &state.AssertionPlace{ClientId: c.GetId(), Provider: p.GetName(), ProviderId: p.GetId()}
+			parts = append(parts, &state.BinPart{AssertionPlace: place})
 		}
 	}
 	return parts
 }
 
-// returnToProvider gives a client a place in assertion_clients back, if that is its own. The provider may be in the bin by now.
-func (s step) returnToProvider(c *state.Client, place string) {
+// returnToProvider gives a client its place in assertion_clients back. The provider may be in the bin by now.
+func (s step) returnToProvider(c *state.Client, place *state.AssertionPlace) {
 	relist := func(p *state.IdentityProvider) bool {
-		if p == nil || placeAt(p, c) != place || slices.Contains(p.GetAssertionClients(), c.GetId()) {
+		if p == nil || p.GetId() != place.GetProviderId() || slices.Contains(p.GetAssertionClients(), c.GetId()) {
 			return false
 		}
 		p.AssertionClients = append(p.AssertionClients, c.GetId())
 		return true
 	}
 
-	rest, isOwn := strings.CutPrefix(place, placePrefix+c.GetId()+"\x00")
-	if !isOwn {
-		return
-	}
-	name, _, _ := strings.Cut(rest, "\x00")
+	name := place.GetProvider()
 	if old := s.IdentityProvider(c.GetTenant(), name); old != nil {
 		if next := cloneOf(old); relist(next) {
 			next.Generation = s.index

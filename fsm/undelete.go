@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -196,8 +195,8 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 // returnToIssuers gives a client its place back in the trusted issuers and identity providers that named it.
 func (u undeletion) returnToIssuers(c *state.Client) {
 	for _, p := range u.parts {
-		if strings.HasPrefix(p.GetTrustedIssuer(), placePrefix) {
-			u.returnToProvider(c, p.GetTrustedIssuer())
+		if place := p.GetAssertionPlace(); place != nil && place.GetClientId() == c.GetId() {
+			u.returnToProvider(c, place)
 		} else if issuer := u.TrustedIssuer(c.GetTenant(), p.GetTrustedIssuer()); issuer != nil {
 			u.renameInIssuer(issuer, state.DeletedClientID(c.GetId()), c.GetId())
 		}

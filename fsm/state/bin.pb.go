@@ -217,6 +217,7 @@ type BinPart struct {
 	TrustedIssuer   string            `protobuf:"bytes,6,opt,name=trusted_issuer,json=trustedIssuer,proto3" json:"trusted_issuer,omitempty"` // the name of one that named the client
 	Subscription    *Subscription     `protobuf:"bytes,7,opt,name=subscription,proto3" json:"subscription,omitempty"`
 	Documentation   *APIDocumentation `protobuf:"bytes,10,opt,name=documentation,proto3" json:"documentation,omitempty"`
+	AssertionPlace  *AssertionPlace   `protobuf:"bytes,2400,opt,name=assertion_place,json=assertionPlace,proto3" json:"assertion_place,omitempty"`
 	// With a subscription: these tell its API and its holder from later ones of the same name.
 	ApiCreatedAt    int64 `protobuf:"varint,8,opt,name=api_created_at,json=apiCreatedAt,proto3" json:"api_created_at,omitempty"`
 	HolderCreatedAt int64 `protobuf:"varint,9,opt,name=holder_created_at,json=holderCreatedAt,proto3" json:"holder_created_at,omitempty"`
@@ -310,6 +311,13 @@ func (x *BinPart) GetDocumentation() *APIDocumentation {
 	return nil
 }
 
+func (x *BinPart) GetAssertionPlace() *AssertionPlace {
+	if x != nil {
+		return x.AssertionPlace
+	}
+	return nil
+}
+
 func (x *BinPart) GetApiCreatedAt() int64 {
 	if x != nil {
 		return x.ApiCreatedAt
@@ -322,6 +330,67 @@ func (x *BinPart) GetHolderCreatedAt() int64 {
 		return x.HolderCreatedAt
 	}
 	return 0
+}
+
+// AssertionPlace is the entry that a deleted client had in the assertion_clients of an identity provider.
+type AssertionPlace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ClientId      string                 `protobuf:"bytes,2400,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	Provider      string                 `protobuf:"bytes,2401,opt,name=provider,proto3" json:"provider,omitempty"`                       // its name
+	ProviderId    string                 `protobuf:"bytes,2402,opt,name=provider_id,json=providerId,proto3" json:"provider_id,omitempty"` // tells it from a later one of that name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssertionPlace) Reset() {
+	*x = AssertionPlace{}
+	mi := &file_fsm_state_bin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssertionPlace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssertionPlace) ProtoMessage() {}
+
+func (x *AssertionPlace) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_bin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssertionPlace.ProtoReflect.Descriptor instead.
+func (*AssertionPlace) Descriptor() ([]byte, []int) {
+	return file_fsm_state_bin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AssertionPlace) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *AssertionPlace) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *AssertionPlace) GetProviderId() string {
+	if x != nil {
+		return x.ProviderId
+	}
+	return ""
 }
 
 var File_fsm_state_bin_proto protoreflect.FileDescriptor
@@ -355,7 +424,7 @@ const file_fsm_state_bin_proto_rawDesc = "" +
 	"\x11identity_provider\x18\x10 \x01(\v2\".keyraft.state.v1.IdentityProviderR\x10identityProvider\x12\x13\n" +
 	"\x04slot\x18\xc8\x01 \x01(\rR\x04slot\x12 \n" +
 	"\vholds_route\x18\xc9\x01 \x01(\bR\n" +
-	"holdsRoute\"\xb5\x04\n" +
+	"holdsRoute\"\x81\x05\n" +
 	"\aBinPart\x122\n" +
 	"\x03key\x18\x01 \x01(\v2 .keyraft.state.v1.ApplicationKeyR\x03key\x120\n" +
 	"\x06client\x18\x02 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x121\n" +
@@ -367,9 +436,15 @@ const file_fsm_state_bin_proto_rawDesc = "" +
 	"\x0etrusted_issuer\x18\x06 \x01(\tR\rtrustedIssuer\x12B\n" +
 	"\fsubscription\x18\a \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\x12H\n" +
 	"\rdocumentation\x18\n" +
-	" \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation\x12$\n" +
+	" \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation\x12J\n" +
+	"\x0fassertion_place\x18\xe0\x12 \x01(\v2 .keyraft.state.v1.AssertionPlaceR\x0eassertionPlace\x12$\n" +
 	"\x0eapi_created_at\x18\b \x01(\x03R\fapiCreatedAt\x12*\n" +
-	"\x11holder_created_at\x18\t \x01(\x03R\x0fholderCreatedAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x11holder_created_at\x18\t \x01(\x03R\x0fholderCreatedAt\"m\n" +
+	"\x0eAssertionPlace\x12\x1c\n" +
+	"\tclient_id\x18\xe0\x12 \x01(\tR\bclientId\x12\x1b\n" +
+	"\bprovider\x18\xe1\x12 \x01(\tR\bprovider\x12 \n" +
+	"\vprovider_id\x18\xe2\x12 \x01(\tR\n" +
+	"providerIdB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_bin_proto_rawDescOnce sync.Once
@@ -383,42 +458,44 @@ func file_fsm_state_bin_proto_rawDescGZIP() []byte {
 	return file_fsm_state_bin_proto_rawDescData
 }
 
-var file_fsm_state_bin_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_fsm_state_bin_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_fsm_state_bin_proto_goTypes = []any{
 	(*BinEntry)(nil),         // 0: keyraft.state.v1.BinEntry
 	(*BinPart)(nil),          // 1: keyraft.state.v1.BinPart
-	(*Application)(nil),      // 2: keyraft.state.v1.Application
-	(*Client)(nil),           // 3: keyraft.state.v1.Client
-	(*User)(nil),             // 4: keyraft.state.v1.User
-	(*API)(nil),              // 5: keyraft.state.v1.API
-	(*KeyManager)(nil),       // 6: keyraft.state.v1.KeyManager
-	(*IdentityProvider)(nil), // 7: keyraft.state.v1.IdentityProvider
-	(*ApplicationKey)(nil),   // 8: keyraft.state.v1.ApplicationKey
-	(*APIKey)(nil),           // 9: keyraft.state.v1.APIKey
-	(*Credential)(nil),       // 10: keyraft.state.v1.Credential
-	(*ProviderAccount)(nil),  // 11: keyraft.state.v1.ProviderAccount
-	(*Subscription)(nil),     // 12: keyraft.state.v1.Subscription
-	(*APIDocumentation)(nil), // 13: keyraft.state.v1.APIDocumentation
+	(*AssertionPlace)(nil),   // 2: keyraft.state.v1.AssertionPlace
+	(*Application)(nil),      // 3: keyraft.state.v1.Application
+	(*Client)(nil),           // 4: keyraft.state.v1.Client
+	(*User)(nil),             // 5: keyraft.state.v1.User
+	(*API)(nil),              // 6: keyraft.state.v1.API
+	(*KeyManager)(nil),       // 7: keyraft.state.v1.KeyManager
+	(*IdentityProvider)(nil), // 8: keyraft.state.v1.IdentityProvider
+	(*ApplicationKey)(nil),   // 9: keyraft.state.v1.ApplicationKey
+	(*APIKey)(nil),           // 10: keyraft.state.v1.APIKey
+	(*Credential)(nil),       // 11: keyraft.state.v1.Credential
+	(*ProviderAccount)(nil),  // 12: keyraft.state.v1.ProviderAccount
+	(*Subscription)(nil),     // 13: keyraft.state.v1.Subscription
+	(*APIDocumentation)(nil), // 14: keyraft.state.v1.APIDocumentation
 }
 var file_fsm_state_bin_proto_depIdxs = []int32{
-	2,  // 0: keyraft.state.v1.BinEntry.application:type_name -> keyraft.state.v1.Application
-	3,  // 1: keyraft.state.v1.BinEntry.client:type_name -> keyraft.state.v1.Client
-	4,  // 2: keyraft.state.v1.BinEntry.user:type_name -> keyraft.state.v1.User
-	5,  // 3: keyraft.state.v1.BinEntry.api:type_name -> keyraft.state.v1.API
-	6,  // 4: keyraft.state.v1.BinEntry.key_manager:type_name -> keyraft.state.v1.KeyManager
-	7,  // 5: keyraft.state.v1.BinEntry.identity_provider:type_name -> keyraft.state.v1.IdentityProvider
-	8,  // 6: keyraft.state.v1.BinPart.key:type_name -> keyraft.state.v1.ApplicationKey
-	3,  // 7: keyraft.state.v1.BinPart.client:type_name -> keyraft.state.v1.Client
-	9,  // 8: keyraft.state.v1.BinPart.api_key:type_name -> keyraft.state.v1.APIKey
-	10, // 9: keyraft.state.v1.BinPart.credential:type_name -> keyraft.state.v1.Credential
-	11, // 10: keyraft.state.v1.BinPart.provider_account:type_name -> keyraft.state.v1.ProviderAccount
-	12, // 11: keyraft.state.v1.BinPart.subscription:type_name -> keyraft.state.v1.Subscription
-	13, // 12: keyraft.state.v1.BinPart.documentation:type_name -> keyraft.state.v1.APIDocumentation
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	3,  // 0: keyraft.state.v1.BinEntry.application:type_name -> keyraft.state.v1.Application
+	4,  // 1: keyraft.state.v1.BinEntry.client:type_name -> keyraft.state.v1.Client
+	5,  // 2: keyraft.state.v1.BinEntry.user:type_name -> keyraft.state.v1.User
+	6,  // 3: keyraft.state.v1.BinEntry.api:type_name -> keyraft.state.v1.API
+	7,  // 4: keyraft.state.v1.BinEntry.key_manager:type_name -> keyraft.state.v1.KeyManager
+	8,  // 5: keyraft.state.v1.BinEntry.identity_provider:type_name -> keyraft.state.v1.IdentityProvider
+	9,  // 6: keyraft.state.v1.BinPart.key:type_name -> keyraft.state.v1.ApplicationKey
+	4,  // 7: keyraft.state.v1.BinPart.client:type_name -> keyraft.state.v1.Client
+	10, // 8: keyraft.state.v1.BinPart.api_key:type_name -> keyraft.state.v1.APIKey
+	11, // 9: keyraft.state.v1.BinPart.credential:type_name -> keyraft.state.v1.Credential
+	12, // 10: keyraft.state.v1.BinPart.provider_account:type_name -> keyraft.state.v1.ProviderAccount
+	13, // 11: keyraft.state.v1.BinPart.subscription:type_name -> keyraft.state.v1.Subscription
+	14, // 12: keyraft.state.v1.BinPart.documentation:type_name -> keyraft.state.v1.APIDocumentation
+	2,  // 13: keyraft.state.v1.BinPart.assertion_place:type_name -> keyraft.state.v1.AssertionPlace
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_bin_proto_init() }
@@ -440,7 +517,7 @@ func file_fsm_state_bin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_bin_proto_rawDesc), len(file_fsm_state_bin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

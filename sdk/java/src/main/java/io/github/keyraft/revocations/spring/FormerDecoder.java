@@ -55,7 +55,7 @@ final class FormerDecoder {
         try {
             former = follower.verifyFormer(token).orElseThrow(() -> new BadJwtException("the token is not active; get a new one"));
         } catch (IOException e) {
-            throw new RevocationValidator.StaleException();
+            throw new RevocationValidator.StaleException(e);
         }
 
         Converter<Map<String, Object>, Map<String, Object>> converter = readField(decoder, "claimSetConverter");

@@ -21,7 +21,11 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
     /** Thrown while the follower is stale. A validation error would become a 401, and make clients discard good tokens. */
     public static final class StaleException extends ResponseStatusException {
         StaleException() {
-            super(HttpStatus.SERVICE_UNAVAILABLE, Verdict.STALE.message());
+            this(null);
+        }
+
+        StaleException(Throwable cause) {
+            super(HttpStatus.SERVICE_UNAVAILABLE, Verdict.STALE.message(), cause);
         }
     }
 

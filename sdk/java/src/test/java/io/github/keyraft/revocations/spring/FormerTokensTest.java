@@ -87,7 +87,7 @@ class FormerTokensTest {
         for (JsonNode vector : vectors.get("cases")) {
             String name = vector.get("name").asText();
             node.formerAnswer = ScriptedNode.reply(200, vector.get("answer").toString());
-            if (vector.get("verdict").asText().equals("ok")) {
+            if ("ok".equals(vector.get("verdict").asText())) {
                 assertEquals(vector.at("/answer/claims/scope").asText(), decode.apply(tokenOf(vector)).getClaimAsString("scope"), name);
             } else {
                 assertThrows(BadJwtException.class, () -> decode.apply(tokenOf(vector)), name);
