@@ -10,7 +10,7 @@ const revokedClient = "revoked client"
 
 func (v *View) nameRevocationOfClient(tenant, id string) (name string, seq uint64) {
 	seq = v.Revocation(tenant, "", "client", id, 0).Seq
-	return SourceMarker("", revokedClient, fmt.Sprint(v.Epoch(), seq)), seq
+	return SourceMarker("", revokedClient, fmt.Sprint(seq, " ", id)), seq
 }
 
 // NoteReturnedClient dates the revocation of a new client's ID, if it has one. now is in Unix seconds.

@@ -148,6 +148,11 @@ func TestAFormerTokenOutlivesAnEarlierEndOfItsClientsTokens(t *testing.T) {
 			s.Expect(204, "DELETE", "/admin/v1/clients/shop", nil)
 			s.createMachine("shop", object{"scope": "read"})
 		},
+		"new client and restore": func(s *switchOver) {
+			s.Expect(204, "DELETE", "/admin/v1/clients/shop", nil)
+			s.createMachine("shop", object{"scope": "read"})
+			s.restoreBackup(s.takeBackup(), "")
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

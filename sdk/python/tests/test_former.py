@@ -10,7 +10,6 @@ import pytest
 from fastapi import FastAPI, Security
 from fastapi.testclient import TestClient
 from jwt.utils import base64url_encode
-
 from keyraft import Follower, TokenRefusedError
 from keyraft.fastapi import FollowerMiddleware, require_token
 
