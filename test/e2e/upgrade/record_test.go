@@ -28,6 +28,7 @@ const (
 	archiveFile   = "data.zip"
 	killedFolder  = "killed"
 	stoppedFolder = "stopped"
+	earlyFolder   = "early" // from format 3 on
 	backupFile    = "backup.snap"
 	shownFile     = "shown.json"
 )
@@ -105,7 +106,8 @@ func (b build) readSource(file string) (string, error) {
 }
 
 // record writes test data of b to the folder target: a backup, the data folder of a killed node, and that folder after
-// another start and an orderly stop. Both folders have a Raft snapshot, and log entries after it.
+// another start and an orderly stop. Both folders have a Raft snapshot, and log entries after it. That snapshot cuts the log, so a third
+// folder is from before it.
 func record(t *testing.T, b build, target string) {
 	m := newMachine(t)
 	n := m.bootstrap("n1", b.bin, "--raft-snapshot-log", "1MiB", "--outbound-allow", "127.0.0.1/32")
@@ -116,9 +118,13 @@ func record(t *testing.T, b build, target string) {
 
 	s := n.site(t)
 	out := manifest{secrets: m.secrets, Commit: b.name, Format: readFormat(t, b, s.readLevel()), Replayed: map[string]map[string]string{}}
-	seen := s.fillForRecording(n, b.bin)
-	seen.Frozen = readFrozen(t, b)
 	files := t.TempDir()
+	seen := s.fillForRecording(n, b.bin, func() {
+		n.stop()
+		out.Replayed[earlyFolder] = n.copyFolder(b.bin, filepath.Join(files, earlyFolder))
+		n.start(b.bin)
+	})
+	seen.Frozen = readFrozen(t, b)
 	backup := s.takeBackup()
 	checkEveryKindIsStored(t, backup)
 	require.NoError(t, os.WriteFile(filepath.Join(files, backupFile), backup, 0o600))
@@ -140,11 +146,12 @@ func record(t *testing.T, b build, target string) {
 }
 
 // fillForRecording fills the cluster of n before and after a Raft snapshot, and sends calls through a gateway of the program bin.
-func (s *site) fillForRecording(n *node, bin string) (seen shown) {
+func (s *site) fillForRecording(n *node, bin string, beforeSnapshot func()) (seen shown) {
 	seen.Contents = append(seen.Contents, s.fill("early"))
 	seen.Authenticator = s.enrollAuthenticator(seen.Contents[0])
 	seen.Federated = s.signInAtOpenIDProvider(seen.Contents[0].Web)
 	s.Await(200, "POST", "/admin/v1/keys/rotate", object{})
+	beforeSnapshot()
 	s.causeSnapshot(n.dir)
 	seen.Contents = append(seen.Contents, s.fill("late"))
 

@@ -57,6 +57,8 @@ func checkRecording(t *testing.T, folder string) {
 	for _, data := range []string{killedFolder, stoppedFolder} {
 		// One after the other, because two copies of a node that run at once find each other.
 		t.Run(data+" folder", func(t *testing.T) { unpack(t, folder).checkDataFolder(t, data) })
+	}
+	for data := range unpack(t, folder).Replayed {
 		checks[data+" log"] = func(r *recording, t *testing.T) { r.checkLog(t, data) }
 	}
 
@@ -205,7 +207,11 @@ func (r *recording) checkBackup(t *testing.T) {
 // get the same bytes as the release. Otherwise old and new nodes would diverge during an upgrade (I4).
 func (r *recording) checkLog(t *testing.T, folder string) {
 	dir, want := filepath.Join(r.dir, folder), r.Replayed[folder]
-	for _, lost := range []string{"state", "snapshots"} {
+	losses := []string{"state", "snapshots"}
+	if _, isCut := r.Replayed[earlyFolder]; isCut { // only that folder has the first entry, and it has no snapshot
+		losses = losses[:1]
+	}
+	for _, lost := range losses {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, lost)))
 		var replayed bytes.Buffer
 		_, err := cluster.RescueData(dir, &replayed, cluster.RescueOptions{Scratch: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
