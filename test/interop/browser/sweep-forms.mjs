@@ -177,6 +177,14 @@ export const forms = {
     page: `/clients/${n}?tab=secrets`, opens: ['Set expiry'], types: { 'Valid until': '2099-01-01T10:00' }, edits: `/clients/${n}`,
   }),
   'parts/client-secret Rotate': async (n) => (await client(n), { page: `/clients/${n}?tab=secrets`, opens: ['New secret'], once: true }),
+  async 'parts/hops NewHop'(n) {
+    const [from, to] = [`${n}:write`, `${n}:charge`]
+    for (const name of [from, to]) await api('POST', '/scopes', { name })
+    await Promise.all([client(n), api('POST', '/apis', { name: n, operations: [{ path: '/a', scopes: [from] }, { path: '/b', scopes: [to] }] })])
+    const types = { "Caller's scope": from, 'Next scope': to }
+    const hops = [{ from, to, from_api: n, to_api: n }]
+    return { page: `/clients/${n}?tab=hops`, opens: ['Allow a hop'], types, presses: 'Create', edits: `/clients/${n}`, stores: { hops } }
+  },
   async 'parts/subscription-actions ChoosePlan'(n) {
     const plans = [`${n}a`, `${n}b`]
     for (const name of plans) await api('POST', '/plans', { name })
