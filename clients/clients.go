@@ -17,7 +17,7 @@
 //
 // Registry and Authenticator are safe for concurrent use.
 //
-// Sources: RFC 6749 §2.3, RFC 7521, RFC 7523 with draft-ietf-oauth-rfc7523bis, RFC 7591, RFC 7592, RFC 7617,
+// Sources: RFC 6749 §2.3, RFC 7521, RFC 7523 with RFC 10070, RFC 7591, RFC 7592, RFC 7617,
 // RFC 8252, RFC 8705, RFC 8707, RFC 9700; OpenID Connect Core §9, OpenID Connect Registration.
 package clients
 

@@ -97,7 +97,7 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, r *R
 }
 
 // checkAssertionClaims checks the claims of a client assertion whose signature is verified. The only audience
-// must be the issuer (rfc7523bis), or, where that is allowed, the token endpoint or the endpoint that is called
+// must be the issuer (RFC 10070), or, where that is allowed, the token endpoint or the endpoint that is called
 // (OpenID Connect Core §9, RFC 9126 §2, CIBA Core §7.1).
 func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *state.Client, t *verify.Token) error {
 	issuer, err := a.cfg.Issuer(v, client.GetTenant())
