@@ -21,11 +21,11 @@ jobs:
       image: python:3.15-bookworm # the suites install Debian's packages, and setup-python has no builds for Debian
       options: --privileged --init --shm-size 2g # one test mounts a small disk, and the simulation works in /dev/shm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests look for the tags of releases
           persist-credentials: false
       - uses: ./.github/actions/setup
         with:
-          suites: merge
+          save-cache: ${{ github.event_name == 'push' }} # no other branch could read that of a pull request
       - run: .ci/run

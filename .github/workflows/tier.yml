@@ -18,7 +18,7 @@ jobs:
     outputs:
       suites: ${{ steps.list.outputs.suites }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - id: list
@@ -40,14 +40,12 @@ jobs:
       image: python:3.15-bookworm # as in ci.yml
       options: --privileged --init --shm-size 2g
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build earlier commits
           persist-credentials: false
       - uses: ./.github/actions/setup
-        with:
-          suites: ${{ matrix.suite }}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Install Python 3.14, for programs that have no build for 3.15

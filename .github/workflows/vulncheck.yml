@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 20
     container: golang:1.27-bookworm
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: make vulncheck
