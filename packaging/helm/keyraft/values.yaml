@@ -53,8 +53,21 @@ gateways:
   # Further gateway settings. A listener, such as 'proxy_listen: ":8080"', also becomes a port of the Service.
   config:
     log_format: json
-  # Leads to the gateways' reverse proxy. It switches that on at port 8080, and sets trusted_hops to 2: the controller and the gateway.
-  # Raise config.trusted_hops by one for each load balancer before the controller whose X-Forwarded-For that passes on.
+  # Either of the next two leads to the gateways' reverse proxy. It switches that on at port 8080, and sets trusted_hops to 2: the
+  # controller and the gateway. Raise config.trusted_hops by one for each load balancer whose X-Forwarded-For the controller passes on.
+  httpRoute:
+    enabled: false
+    parentRefs: [] # your Gateway, such as [{name: public, namespace: infra, sectionName: apis}]
+    hostnames: [] # such as [api.example.com]
+    annotations: {}
+    timeout: 0s # none, because each API has its backend_timeout and a stream has no limit; "" leaves it to the controller
+    # How the Gateway verifies gateways that have config.tls.
+    backendTLS:
+      hostname: "" # a name in their certificate; the default is the first of hostnames without a wildcard
+      caCertificateRefs: [] # as for the nodes
+    # Makes Envoy Gateway pass on %2F, double slashes and headers with underscores, which it otherwise changes or refuses.
+    # That holds for all routes of the listeners in parentRefs, so give the APIs a listener of their own.
+    envoyGatewayPolicy: false
   ingress:
     enabled: false
     hosts: [] # such as [api.example.com]
@@ -106,6 +119,18 @@ service:
   type: ClusterIP
   port: null # the default is 443 with TLS, and 80 without
   annotations: {}
+
+# Serves the issuer's URL through the Gateway API.
+httpRoute:
+  enabled: false
+  parentRefs: [] # your Gateway, such as [{name: public, namespace: infra, sectionName: login}]
+  tenantHostnames: [] # the hosts that tenants have of their own
+  annotations: {}
+  timeout: 0s # none, because long polls, live events, backups and restores outlast the usual 15 s; "" leaves it to the controller
+  # How the Gateway verifies nodes that have tls.existingSecret.
+  backendTLS:
+    hostname: "" # a name in their certificate; the default is the issuer's host
+    caCertificateRefs: [] # ConfigMaps with the key ca.crt, such as [{name: ca}]; the default is the system's CAs
 
 ingress:
   enabled: false # serves the host of the issuer

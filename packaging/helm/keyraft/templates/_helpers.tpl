@@ -31,6 +31,10 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ if .Values.tls.existingSecret }}9443{{ else }}9763{{ end }}
 {{- end }}
 
+{{- define "keyraft.servicePort" -}}
+{{ .Values.service.port | default (ternary 80 443 (empty .Values.tls.existingSecret)) }}
+{{- end }}
+
 {{- define "keyraft.scheme" -}}
 {{ if .Values.tls.existingSecret }}https{{ else }}http{{ end }}
 {{- end }}
@@ -85,6 +89,6 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- range concat (keys $own) (list "nodes" "name") -}}
 {{- if hasKey $g.config . }}{{ fail (printf "remove gateways.config.%s, because the chart decides this setting" .) }}{{ end -}}
 {{- end -}}
-{{- $defaults := ternary (dict "proxy_listen" ":8080" "trusted_hops" 2) (dict) $g.ingress.enabled -}}
+{{- $defaults := ternary (dict "proxy_listen" ":8080" "trusted_hops" 2) (dict) (or $g.httpRoute.enabled $g.ingress.enabled) -}}
 {{- mergeOverwrite $defaults (deepCopy $g.config) $own | toYaml -}}
 {{- end }}

@@ -16,7 +16,7 @@ spec:
     {{- include "keyraft.selector" . | nindent 4 }}
   ports:
     - name: {{ include "keyraft.scheme" . }}
-      port: {{ .Values.service.port | default (ternary 80 443 (empty .Values.tls.existingSecret)) }}
+      port: {{ include "keyraft.servicePort" . }}
       targetPort: api
 ---
 # This Service gives each pod its DNS name. Pods must find each other before they can become ready.
