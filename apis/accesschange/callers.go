@@ -20,6 +20,7 @@ import (
 type Callers struct {
 	API   string   `json:"api"`
 	Items []Access `json:"items"`
+	Next  string   `json:"next_cursor,omitempty"`
 }
 
 // Access describes a caller that can pass at least one operation. Times are Unix seconds.
@@ -44,92 +45,104 @@ type Access struct {
 
 	LastUsedAt     int64  `json:"last_used_at,omitempty"`
 	LastUsedWithin string `json:"last_used_within"`
+
+	cursor    string
+	countedAs plans.Key // zero if gateways count nothing for it
 }
 
-// ListCallers asks the same questions as Find, about one state. It fails if the store cannot be read, or when ctx ends.
-func ListCallers(ctx context.Context, v *state.View, api *state.API, uses counts.LastUses, now time.Time) (*Callers, error) {
+// Roster lists who may call an API. It asks the same questions as Find, about one state.
+type Roster struct {
+	*comparison
+	apiPair *apiPair
+	passes  map[rights]bool
+	entries []entry // by place
+}
+
+// NewRoster puts the API's callers in order. It and Read fail if the store cannot be read, or when ctx ends.
+func NewRoster(ctx context.Context, v *state.View, api *state.API, now time.Time) (*Roster, error) {
 	present := newSide(v, api.GetTenant(), now.Unix())
 	x := &comparison{ctx: ctx, tenant: api.GetTenant(), before: present, after: present, callers: map[string][]caller{}}
 	version, err := present.readVersion(api.GetName())
 	if err != nil {
 		return nil, err
 	}
-	pair := &apiPair{name: api.GetName(), before: version, after: version}
-	holders, err := x.listHolders(pair, &question{isWhole: true})
+
+	r := &Roster{comparison: x, apiPair: &apiPair{name: api.GetName(), before: version, after: version}, passes: map[rights]bool{}}
+	holders, err := x.listHolders(r.apiPair, &question{isWhole: true})
 	if err != nil {
 		return nil, err
 	}
+	if err := cmp.Or(r.addHolders(holders), r.addHops()); err != nil {
+		return nil, err
+	}
+	if len(version.public) > 0 && !api.IsOffline() && !api.HasEnded(present.now) {
+		anybody := &Access{Kind: "anonymous", Scopes: []string{}, UserScopes: []string{}, GrantedBy: "public", LastUsedWithin: "unknown"}
+		r.entries = append(r.entries, entry{place: lastPlace + lastPlace, row: anybody})
+	}
 
-	l := &listing{comparison: x, apiPair: pair, uses: uses, passes: map[rights]bool{}, rows: []Access{}}
-	for _, holder := range holders {
-		if err := cmp.Or(ctx.Err(), l.addHolder(holder)); err != nil {
-			return nil, err
+	slices.SortFunc(r.entries, func(a, b entry) int { return strings.Compare(a.place, b.place) })
+	return r, nil
+}
+
+// ListHolders returns under which names gateways count the callers.
+func (c *Callers) ListHolders() []string {
+	holders := make([]string, len(c.Items))
+	for i, row := range c.Items {
+		holders[i] = row.countedAs.Caller
+	}
+	return slices.DeleteFunc(state.SortedIDs(holders), func(holder string) bool { return holder == "" })
+}
+
+// AddLastUses says when each caller has last called.
+func (c *Callers) AddLastUses(uses counts.LastUses) {
+	for i, row := range c.Items {
+		if use, wasUsed := uses[row.countedAs]; wasUsed {
+			c.Items[i].LastUsedAt, c.Items[i].LastUsedWithin = use.Start, string(use.Within)
 		}
 	}
-	if err := l.addHops(); err != nil {
+}
+
+func (r *Roster) listCallersOf(holder string) (rows []Access, err error) {
+	callers, err := r.callersAt(r.apiPair, holder)
+	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(l.rows, func(a, b Access) int {
-		return cmp.Or(strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), strings.Compare(a.Application, b.Application))
-	})
-
-	if len(version.public) > 0 && !api.IsOffline() && !api.HasEnded(present.now) {
-		anybody := Access{Kind: "anonymous", Scopes: []string{}, UserScopes: []string{}, GrantedBy: "public", LastUsedWithin: "unknown"}
-		l.rows = append(l.rows, anybody)
-	}
-	return &Callers{API: api.GetName(), Items: l.rows}, nil
-}
-
-// listing is the work of ListCallers.
-type listing struct {
-	*comparison
-	apiPair *apiPair
-	uses    counts.LastUses
-	passes  map[rights]bool
-	rows    []Access
-}
-
-func (l *listing) addHolder(holder string) error {
-	callers, err := l.callersAt(l.apiPair, holder)
-	if err != nil {
-		return err
-	}
-	if callers, err = l.addChildAgents(callers); err != nil {
-		return err
+	if callers, err = r.addChildAgents(callers); err != nil {
+		return nil, err
 	}
 
-	at := l.apiPair.after
+	at := r.apiPair.after
 	for _, c := range callers {
 		if at.hasEnded(c) || c.apiKey != nil && !c.apiKey.IsFor(at.api.GetName()) {
 			continue
 		}
-		r, err := at.findRights(c, at.scopes)
+		has, err := at.findRights(c, at.scopes)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if c.apiKey != nil { // it could be given more, but gateways know only these
 			granted := c.apiKey.GrantedScopes()
-			r.ownScope = subscription.Keep(r.ownScope, func(name string) bool { return slices.Contains(granted, name) })
+			has.ownScope = subscription.Keep(has.ownScope, func(name string) bool { return slices.Contains(granted, name) })
 		}
-		if _, isKnown := l.passes[r]; !isKnown {
-			l.passes[r] = at.allowsAny(r)
+		if _, isKnown := r.passes[has]; !isKnown {
+			r.passes[has] = at.allowsAny(has)
 		}
-		if !l.passes[r] {
+		if !r.passes[has] {
 			continue
 		}
 
-		row := l.identify(holder, c)
-		row.Scopes, row.UserScopes = listScopesIf(r.forItself, r.ownScope), listScopesIf(r.forUser, r.userScope)
-		if err := l.addGrant(&row, holder, c); err != nil {
-			return err
+		row := r.identify(holder, c)
+		row.Scopes, row.UserScopes = listScopesIf(has.forItself, has.ownScope), listScopesIf(has.forUser, has.userScope)
+		if err := r.addGrant(&row, holder, c); err != nil {
+			return nil, err
 		}
-		l.rows = append(l.rows, row)
+		rows = append(rows, row)
 	}
-	return nil
+	return rows, nil
 }
 
 // addChildAgents returns the callers with the agents that they have started, which have their subscriptions.
-func (l *listing) addChildAgents(callers []caller) ([]caller, error) {
+func (r *Roster) addChildAgents(callers []caller) ([]caller, error) {
 	isListed := map[state.ClientRef]bool{}
 	for _, c := range callers {
 		isListed[c.client] = true
@@ -137,16 +150,16 @@ func (l *listing) addChildAgents(callers []caller) ([]caller, error) {
 
 	all := slices.Clip(callers)
 	for _, c := range callers {
-		agent := l.after.v.Client(l.tenant, c.client.ID).GetAgent()
+		agent := r.after.v.Client(r.tenant, c.client.ID).GetAgent()
 		if c.client.KeyManager != 0 || agent == nil || agent.Parent() != "" {
 			continue
 		}
-		ids, err := l.after.v.DescendantIDs(l.tenant, c.client.ID)
+		ids, err := r.after.v.DescendantIDs(r.tenant, c.client.ID)
 		if err != nil {
 			return nil, err
 		}
 		for _, id := range ids {
-			if ref := (state.ClientRef{Tenant: l.tenant, ID: id}); !isListed[ref] {
+			if ref := (state.ClientRef{Tenant: r.tenant, ID: id}); !isListed[ref] {
 				all = append(all, caller{client: ref, isSandbox: c.isSandbox})
 			}
 		}
@@ -170,12 +183,12 @@ func listScopesIf(hasToken bool, scope string) []string {
 }
 
 // identify returns a row with the members that say who the caller is.
-func (l *listing) identify(holder string, c caller) Access {
-	v := l.after.v
-	who := applications.DescribeSubscriber(v, &state.Subscription{Tenant: l.tenant, Holder: holder})
+func (r *Roster) identify(holder string, c caller) Access {
+	v := r.after.v
+	who := applications.DescribeSubscriber(v, &state.Subscription{Tenant: r.tenant, Holder: holder})
 	row := Access{Kind: "client", Name: who.ApplicationName, Application: who.Application, KeyType: c.keyType()}
 	var owner string
-	if app, _ := v.Application(l.tenant, who.Application); app != nil { // the people of another tenant stay unnamed
+	if app, _ := v.Application(r.tenant, who.Application); app != nil { // the people of another tenant stay unnamed
 		owner = app.GetOwner()
 	}
 
@@ -187,8 +200,8 @@ func (l *listing) identify(holder string, c caller) Access {
 		row.Kind = "application"
 	default:
 		row.ClientID = c.client.ID
-		row.KeyManager = applications.DescribeSubscriber(v, &state.Subscription{Tenant: l.tenant, Holder: c.client.Holder()}).KeyManager
-		if client := v.Client(l.tenant, c.client.ID); c.client.KeyManager == 0 {
+		row.KeyManager = applications.DescribeSubscriber(v, &state.Subscription{Tenant: r.tenant, Holder: c.client.Holder()}).KeyManager
+		if client := v.Client(r.tenant, c.client.ID); c.client.KeyManager == 0 {
 			row.Name = cmp.Or(row.Name, client.GetName())
 			row.StartedBy = client.GetAgent().Parent()
 			owner = cmp.Or(owner, client.GetAgent().GetOwner())
@@ -199,16 +212,16 @@ func (l *listing) identify(holder string, c caller) Access {
 		row.ClientID = ""
 	}
 
-	user, _ := v.User(l.tenant, owner) // a group or a client is named as it is
+	user, _ := v.User(r.tenant, owner) // a group or a client is named as it is
 	row.Owner = cmp.Or(user.GetUsername(), owner)
 	row.Name = cmp.Or(row.Name, row.ClientID, row.Application, row.KeyManager)
 	return row
 }
 
-// addGrant adds by what the caller is admitted, its plan, and when it has last called.
-func (l *listing) addGrant(row *Access, holder string, c caller) error {
-	v, api := l.after.v, l.apiPair.after.api
-	found, err := v.Subscription(l.tenant, api.GetName(), holder)
+// addGrant adds by what the caller is admitted, its plan, and what it means if it has no last use.
+func (r *Roster) addGrant(row *Access, holder string, c caller) error {
+	v, api := r.after.v, r.apiPair.after.api
+	found, err := v.Subscription(r.tenant, api.GetName(), holder)
 	if err != nil {
 		return err
 	}
@@ -223,15 +236,10 @@ func (l *listing) addGrant(row *Access, holder string, c caller) error {
 		row.GrantedBy, row.ApprovedBy, row.GrantedAt = applications.DescribeGrant(found)
 	}
 
-	use, wasUsed := l.uses[plans.Key{Tenant: l.tenant, API: api.GetName(), Caller: holder, Sandbox: c.isSandbox}]
-	_, application := subscription.ApplicationIn(holder)
-	switch {
-	case wasUsed:
-		row.LastUsedAt, row.LastUsedWithin = use.Start, string(use.Within)
-	case found.IsActive(), application != "" && len(api.GetPlans()) > 0:
+	row.countedAs = plans.Key{Tenant: r.tenant, API: api.GetName(), Caller: holder, Sandbox: c.isSandbox}
+	row.LastUsedWithin = "unknown"
+	if _, application := subscription.ApplicationIn(holder); found.IsActive() || application != "" && len(api.GetPlans()) > 0 {
 		row.LastUsedWithin = "never"
-	default:
-		row.LastUsedWithin = "unknown"
 	}
 	return nil
 }

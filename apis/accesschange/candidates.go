@@ -227,7 +227,7 @@ func (x *comparison) listSubscribers(api string) (holders []string, err error) {
 		holders = append(holders, s.GetHolder())
 		return false
 	}
-	for _, v := range []*state.View{x.before.v, x.after.v} {
+	for _, v := range slices.Compact([]*state.View{x.before.v, x.after.v}) {
 		if _, _, err := v.FindSubscriptions(x.tenant, api, "", state.Query{Limit: math.MaxInt}, collect); err != nil {
 			return nil, err
 		}
@@ -277,7 +277,7 @@ func (x *comparison) readEverybody() error {
 	clear(x.callers)
 
 	known := map[state.ClientRef]bool{}
-	for _, v := range []*state.View{x.after.v, x.before.v} {
+	for _, v := range slices.Compact([]*state.View{x.after.v, x.before.v}) {
 		if err := x.addClients(v, known); err != nil {
 			return err
 		}
@@ -409,7 +409,7 @@ func (x *comparison) readCallers(holder string) ([]caller, error) {
 		return callers, err
 	}
 
-	for _, v := range []*state.View{x.after.v, x.before.v} {
+	for _, v := range slices.Compact([]*state.View{x.after.v, x.before.v}) {
 		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 		if err != nil {
 			return nil, err

@@ -62,17 +62,17 @@ func (x *comparison) confirmEndedHops(written []subject) {
 }
 
 // addHops adds a row for each client that has a hop to the API.
-func (l *listing) addHops() error {
-	v, api := l.after.v, l.apiPair.after.api
-	if api.IsOffline() || api.HasEnded(l.after.now) {
+func (r *Roster) addHops() error {
+	v, api := r.after.v, r.apiPair.after.api
+	if api.IsOffline() || api.HasEnded(r.after.now) {
 		return nil
 	}
 
 	var rows []Access
-	v.EachClient(l.tenant, func(c *state.Client) {
+	v.EachClient(r.tenant, func(c *state.Client) {
 		row := Access{ClientID: c.GetId()}
 		for _, h := range c.HopsInForce() {
-			if h.GetToApi() == api.GetName() && l.after.canTake(h) {
+			if h.GetToApi() == api.GetName() && r.after.canTake(h) {
 				row.UserScopes = append(row.UserScopes, h.GetTo())
 			}
 		}
@@ -81,25 +81,25 @@ func (l *listing) addHops() error {
 		}
 	})
 
-	needsRole := func(scope string) bool { return !v.HasRoleForScope(l.tenant, nil, scope) }
+	needsRole := func(scope string) bool { return !v.HasRoleForScope(r.tenant, nil, scope) }
 	for _, found := range rows {
-		c := caller{client: state.ClientRef{Tenant: l.tenant, ID: found.ClientID}}
+		c := caller{client: state.ClientRef{Tenant: r.tenant, ID: found.ClientID}}
 		subscriber, err := v.Subscriber(c.client)
 		if err != nil {
 			return err
 		}
 		holder := cmp.Or(subscriber.GetHolder(), c.client.Holder())
-		isBlocked := func(holder string) bool { return v.SubscriptionRule(l.tenant, api.GetName(), holder).IsBlock() }
-		if l.after.findAbsence(c) != "" || isBlocked(holder) || isBlocked(c.client.Holder()) {
+		isBlocked := func(holder string) bool { return v.SubscriptionRule(r.tenant, api.GetName(), holder).IsBlock() }
+		if r.after.findAbsence(c) != "" || isBlocked(holder) || isBlocked(c.client.Holder()) {
 			continue
 		}
 
 		c.isSandbox = subscriber.GetSandbox()
-		row := l.identify(holder, c)
+		row := r.identify(holder, c)
 		row.UserScopes = state.SortedIDs(found.UserScopes)
 		row.Scopes = slices.DeleteFunc(slices.Clone(row.UserScopes), needsRole)
 		row.GrantedBy, row.LastUsedWithin = "hop", "unknown"
-		l.rows = append(l.rows, row)
+		r.entries = append(r.entries, entry{place: placeOf(row.Name, holder) + "hop " + row.ClientID + "\x00", row: &row})
 	}
 	return nil
 }

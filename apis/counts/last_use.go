@@ -16,9 +16,9 @@ type LastUse struct {
 // LastUses holds those of an API's callers.
 type LastUses map[plans.Key]LastUse
 
-// ReadLastUses returns when an API's callers have last used it, up to the gateways' latest reports. The error is ErrNoLeader if the
-// leader does not answer.
-func (s *Service) ReadLastUses(ctx context.Context, of API, createdAt int64) (LastUses, error) {
+// ReadLastUses returns when an API's callers have last used it, up to the gateways' latest reports. If holders are named, it may
+// leave out the others. The error is ErrNoLeader if the leader does not answer.
+func (s *Service) ReadLastUses(ctx context.Context, of API, createdAt int64, holders ...string) (LastUses, error) {
 	q := &Query{Tenant: of.Tenant, API: of.Name, By: plans.Hour, CreatedAt: createdAt}
 	v, recent, err := s.readUnlogged(ctx, q)
 	if err != nil {
@@ -27,7 +27,7 @@ func (s *Service) ReadLastUses(ctx context.Context, of API, createdAt int64) (La
 
 	uses := LastUses{}
 	for _, q.By = range []plans.Period{plans.Hour, plans.Day, plans.Month} {
-		if err := recent.collect(v, q, lastUseCollector{uses, q.By}); err != nil {
+		if err := recent.collect(v, q, lastUseCollector{uses, q.By}, holders...); err != nil {
 			return nil, err
 		}
 	}

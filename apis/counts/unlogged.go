@@ -77,8 +77,9 @@ type collector interface {
 	addLatest(key plans.Key, latest *state.RunningUsage)
 }
 
-// collect passes the stored usage and u to a collector, each call once. The state of v must be at least as new as u.
-func (u *unlogged) collect(v *state.View, q *Query, to collector) error {
+// collect passes the stored usage and u to a collector, each call once. The state of v must be at least as new as u. If holders
+// are named, it reads only their stored usage.
+func (u *unlogged) collect(v *state.View, q *Query, to collector, holders ...string) error {
 	book, err := v.UsageBook(q.Tenant, q.API, q.CreatedAt)
 	if err != nil {
 		return err
@@ -91,23 +92,13 @@ func (u *unlogged) collect(v *state.View, q *Query, to collector) error {
 	}
 	defer stored.Close()
 
-	err = stored.EachFinished(q.Tenant, rowName, q.Holder, q.By, func(key plans.Key, intervals []state.Interval) {
-		if key.API = q.API; q.covers(key.Caller, key.Sandbox) {
-			to.addIntervals(key, intervals)
-		}
-	})
-	if err != nil {
-		return err
+	if len(holders) == 0 {
+		holders = []string{q.Holder}
 	}
-
-	err = stored.EachRunning(q.Tenant, rowName, q.Holder, func(key plans.Key, running *state.RunningUsage) {
-		if key.API = q.API; q.covers(key.Caller, key.Sandbox) {
-			to.addIntervals(key, []state.Interval{*running.By(q.By).Interval()})
-			to.addLatest(key, running)
+	for _, holder := range holders {
+		if err := q.collectStored(stored, rowName, holder, to); err != nil {
+			return err
 		}
-	})
-	if err != nil {
-		return err
 	}
 
 	for _, b := range u.Batches {
@@ -123,6 +114,25 @@ func (u *unlogged) collect(v *state.View, q *Query, to collector) error {
 		}
 	}
 	return nil
+}
+
+// collectStored passes on the logged usage of one holder, or of all if that is "".
+func (q *Query) collectStored(stored *state.UsageReader, rowName, holder string, to collector) error {
+	err := stored.EachFinished(q.Tenant, rowName, holder, q.By, func(key plans.Key, intervals []state.Interval) {
+		if key.API = q.API; q.covers(key.Caller, key.Sandbox) {
+			to.addIntervals(key, intervals)
+		}
+	})
+	if err != nil {
+		return err
+	}
+
+	return stored.EachRunning(q.Tenant, rowName, holder, func(key plans.Key, running *state.RunningUsage) {
+		if key.API = q.API; q.covers(key.Caller, key.Sandbox) {
+			to.addIntervals(key, []state.Interval{*running.By(q.By).Interval()})
+			to.addLatest(key, running)
+		}
+	})
 }
 
 // countLoggedLanes returns how many of the batch's first lanes the stored usage includes.

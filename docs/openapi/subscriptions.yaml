@@ -366,9 +366,12 @@ paths:
       parameters:
         - $ref: 'common.yaml#/components/parameters/RegistryName'
         - {name: format, in: query, schema: {type: string, enum: [json, csv]}}
+        - {name: limit, in: query, description: 'Return pages of so many callers, at most 1000. Without it and `cursor`, the report is whole', schema: {type: integer}}
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - {name: search, in: query, description: 'Return only callers with this text in a name, ID, scope, plan, owner or approver, ignoring case', schema: {type: string}}
       responses:
         '200':
-          description: The whole report
+          description: The callers, by name
           headers: *no-store
           content:
             application/json:
@@ -388,6 +391,7 @@ components:
       properties:
         api: {type: string}
         items: {type: array, items: {$ref: '#/components/schemas/AccessReportRow'}}
+        next_cursor: {type: string}
     AccessReportRow:
       type: object
       description: A caller that can pass at least one operation.

@@ -1,16 +1,20 @@
 package adminapi
 
 import (
+	"math"
+
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/apis/counts"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi/access"
 )
 
 func (a *api) accessReportEndpoint() endpoint {
 	return endpoint{
-		method: "GET", path: "/admin/v1/apis/{id}/access", tenanted: true, timeout: checkTimeout, query: []string{"format"},
-		serve: a.getAccessReport,
+		method: "GET", path: "/admin/v1/apis/{id}/access", tenanted: true, timeout: checkTimeout,
+		query: []string{"format", "limit", "cursor", "search"}, serve: a.getAccessReport,
 	}
 }
 
@@ -19,6 +23,10 @@ func (a *api) getAccessReport(r *request) error {
 	format := r.query.Get("format")
 	if format != "" && format != "json" && format != "csv" {
 		return invalidField("format", "json or csv")
+	}
+	isPaged := r.query.Get("limit") != "" || r.query.Get("cursor") != ""
+	if isPaged && format == "csv" {
+		return invalidField("limit", "the CSV file has no pages; leave out limit and cursor")
 	}
 	name, err := r.pathName()
 	if err != nil {
@@ -32,11 +40,7 @@ func (a *api) getAccessReport(r *request) error {
 		return notFound("there is no such API")
 	}
 
-	uses, err := a.Counts.ReadLastUses(r.ctx, counts.API{Tenant: r.tenant, Name: name}, api.GetCreatedAt())
-	if err != nil {
-		return err
-	}
-	report, err := accesschange.ListCallers(r.ctx, r.view, api, uses, r.now())
+	report, err := a.readCallers(r, api, isPaged)
 	if err != nil {
 		return err
 	}
@@ -47,4 +51,32 @@ func (a *api) getAccessReport(r *request) error {
 	r.SetContentType("text/csv; charset=utf-8")
 	r.Response.Header.Set("Cache-Control", "no-store")
 	return report.WriteCSV(r.RequestCtx)
+}
+
+// readCallers returns the whole report, or the page that the request asks for.
+func (a *api) readCallers(r *request, api *state.API, isPaged bool) (*accesschange.Callers, error) {
+	roster, err := accesschange.NewRoster(r.ctx, r.view, api, r.now())
+	if err != nil {
+		return nil, err
+	}
+
+	list := access.Listing[accesschange.Access]{Read: roster.Read, Cursor: accesschange.Access.Cursor}
+	var found page[accesschange.Access]
+	if isPaged {
+		found, err = readPage(a, r, "callers/"+api.GetName(), list)
+	} else {
+		found, err = list.ReadPage("", math.MaxInt, r.query.Get("search"))
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	callers := &accesschange.Callers{API: api.GetName(), Items: found.Items, Next: found.Next}
+	var holders []string // for all of them, one pass over the API's usage is quicker
+	if isPaged {
+		holders = callers.ListHolders()
+	}
+	uses, err := a.Counts.ReadLastUses(r.ctx, counts.API{Tenant: r.tenant, Name: api.GetName()}, api.GetCreatedAt(), holders...)
+	callers.AddLastUses(uses)
+	return callers, err
 }

@@ -685,8 +685,9 @@ type AccessChanges struct {
 
 // AccessReport defines model for AccessReport.
 type AccessReport struct {
-	API   string            `json:"api"`
-	Items []AccessReportRow `json:"items"`
+	API        string            `json:"api"`
+	Items      []AccessReportRow `json:"items"`
+	NextCursor string            `json:"next_cursor,omitzero"`
 }
 
 // AccessReportRow A caller that can pass at least one operation.
@@ -7330,6 +7331,15 @@ type ReplaceAPIParams struct {
 // GetAPIAccessParams defines parameters for GetAPIAccess.
 type GetAPIAccessParams struct {
 	Format string `form:"format,omitempty" json:"format,omitzero"`
+
+	// Limit Return pages of so many callers, at most 1000. Without it and `cursor`, the report is whole
+	Limit int `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+
+	// Search Return only callers with this text in a name, ID, scope, plan, owner or approver, ignoring case
+	Search string `form:"search,omitempty" json:"search,omitzero"`
 }
 
 // GetAPIStatementParams defines parameters for GetAPIStatement.
@@ -8400,6 +8410,9 @@ func GetAPIAccess(id string, params *GetAPIAccessParams) Call[AccessReport] {
 	req := Request{Method: "GET", Path: "/admin/v1/apis/" + segment0 + "/access"}
 	if params != nil {
 		setQuery(&req, "format", params.Format)
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+		setQuery(&req, "search", params.Search)
 	}
 	return Call[AccessReport]{req}
 }

@@ -139,6 +139,7 @@ func TestTheReportOfAccessAgreesWithAGateway(t *testing.T) {
 	testwait.Until(t, "every subscriber has a last use", func() bool {
 		return !slices.ContainsFunc(s.readAccessReport("closed"), func(row admin.AccessReportRow) bool { return row.LastUsedWithin != "hour" })
 	})
+	assert.Contains(t, s.Await(200, "GET", "/admin/v1/apis/closed/access?limit=1", nil).Body, `"last_used_within":"hour"`)
 }
 
 func TestTheReportOfAccessNamesTheApproverAndThePlan(t *testing.T) {
@@ -201,4 +202,38 @@ func TestTheReportOfAccessGivesAnAdministratorsKeyAScopeWithARole(t *testing.T) 
 	rows := s.readAccessReport("orders")
 	require.Len(t, rows, 1)
 	assert.Equal(t, []string{"pay"}, rows[0].Scopes)
+}
+
+func TestThePagesOfTheReportOfAccessMakeTheWhole(t *testing.T) {
+	t.Parallel()
+	s, issuer := newFixture(t), testpeer.NewIssuer(t, "corp", "corp_.+")
+	s.create("key-managers", issuer.KeyManager(object{"kind": "reference", "value": "corp_"}))
+	s.create("plans", object{"name": "gold", "quota": object{"limit": 1000, "per": "day"}})
+	s.create("scopes", object{"name": "open:read"})
+	s.create("apis", object{
+		"name": "open", "subscription": "open", "sandbox": true, "api_keys": true, "plans": []string{"gold"},
+		"operations": []object{{"path": "/read", "scopes": []string{"open:read"}}, {"path": "/any"}, {"path": "/status", "public": true}},
+	})
+	s.generateCallers(rand.New(rand.NewPCG(3, 4)), issuer, []string{"open"})
+	whole := s.readAccessReport("open")
+	require.Greater(t, len(whole), 6)
+
+	readPages := func(query string) (rows []admin.AccessReportRow) {
+		for cursor := ""; ; {
+			var page admin.AccessReport
+			require.NoError(t, json.Unmarshal([]byte(s.Await(200, "GET", "/admin/v1/apis/open/access?"+query+cursor, nil).Body), &page))
+			assert.LessOrEqual(t, len(page.Items), 3)
+			if rows = append(rows, page.Items...); page.NextCursor == "" {
+				return rows
+			}
+			cursor = "&cursor=" + page.NextCursor
+		}
+	}
+	assert.Equal(t, whole, readPages("limit=1"))
+	assert.Equal(t, whole, readPages("limit=3"))
+
+	sandbox := slices.DeleteFunc(slices.Clone(whole), func(row admin.AccessReportRow) bool { return row.KeyType != "SANDBOX" })
+	require.NotEmpty(t, sandbox)
+	assert.Equal(t, sandbox, readPages("limit=2&search=sandBOX"))
+	assert.Contains(t, s.Await(400, "GET", "/admin/v1/apis/open/access?limit=2&format=csv", nil).Body, "has no pages")
 }

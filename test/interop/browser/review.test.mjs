@@ -32,17 +32,19 @@ test('the report of access', async (t) => {
     assert.match(readFileSync(await file.path(), 'utf8'), new RegExp(`^ledger,client,Payroll,.*${consumer_key}`, 'm'))
   })
 
-  await t.test('20,000 callers are paged and searched', async () => {
-    const [row] = (await api('GET', '/apis/ledger/access')).items
-    const items = Array.from({ length: 20_000 }, (_, i) => ({ ...row, name: `caller ${i}.` }))
-    await rita.window.route('**/apis/ledger/access', (route) => route.fulfill({ json: { api: 'ledger', items } }))
+  await t.test('many callers are paged and searched', async () => {
+    for (let i = 10; i < 70; i++) {
+      const { client_id } = await api('POST', '/clients', { client_name: `caller ${i}.`, grant_types: ['client_credentials'] })
+      await api('POST', '/subscriptions', { api: 'ledger', client_id })
+    }
     await rita.go('/apis/ledger?tab=callers', 'ledger')
-    await rita.button('Next page')
-    await rita.main.getByText('51 to 100 of 20,000').waitFor()
-    assert.equal(await rita.row('caller ').count(), 51)
-    await rita.main.getByRole('searchbox').fill('Caller 19999.')
-    await rita.main.getByText('1 to 1 of 1').waitFor()
-    await rita.row('caller 19999.').waitFor()
+    await rita.row('caller 59.').waitFor()
+    assert.equal(await rita.row('caller 60.').count(), 0)
+    await rita.button('Show more')
+    await rita.row('caller 69.').waitFor()
+    await rita.main.getByRole('searchbox').fill('Caller 68.')
+    await rita.row('caller 10.').waitFor({ state: 'detached' })
+    await rita.row('caller 68.').waitFor()
   })
 
   await t.test("the API's developer is not offered it", async () => {

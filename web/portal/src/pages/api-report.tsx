@@ -1,18 +1,15 @@
-import { Button, Group, Stack, Text, TextInput } from '@mantine/core'
-import { useMemo, useState } from 'react'
-import { save } from '../api/client'
-import { useGet } from '../api/queries'
+import { Button } from '@mantine/core'
+import { call, save } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
 import { Grant } from '../parts/grant'
-import { Lens } from '../parts/icons'
-import { Rows, type Column } from '../parts/listing'
+import { Listing, type Column } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
-import { Empty, Loading, Section, Small } from '../parts/parts'
+import { Section, Small } from '../parts/parts'
 import { Ref } from '../parts/record'
 import { managerName } from '../parts/references'
-import { count, moment, useText, type Text as Texts } from '../text/text'
+import { moment, useText, type Text as Texts } from '../text/text'
 
 type Row = components['schemas']['AccessReportRow']
 
@@ -63,59 +60,11 @@ const columnsOf = (t: Texts): Column<Row>[] => [
   { head: t('usage.last'), cell: (r) => lastUse(t, r) },
 ]
 
-/** wordsOf returns the text in which the search looks for a row. */
-const wordsOf = (t: Texts, r: Row) =>
-  [r.name, r.application, r.owner, r.client_id, r.api_key, r.key_manager, r.key_type, r.plan, ...r.scopes, ...r.user_scopes]
-    .concat(t(`report.kind.${r.kind}`), r.approved_by ?? t(`report.by.${r.granted_by}`))
-    .concat(r.last_used_at ? [] : lastUse(t, r))
-    .join('\n')
-    .toLowerCase()
-
-/** Callers shows one page of the report, which arrives whole. */
-const Callers = ({ all }: { all: Row[] }) => {
-  const t = useText()
-  const [{ typed, first }, show] = useState({ typed: '', first: 0 })
-  const rows = useMemo(() => all.map((r, i) => ({ ...r, key: String(i), words: wordsOf(t, r) })), [all, t])
-  const found = rows.filter((r) => r.words.includes(typed.trim().toLowerCase()))
-  const from = first < found.length ? first : 0
-  const to = Math.min(from + pageSize, found.length)
-  return (
-    <Stack>
-      <TextInput
-        type="search"
-        aria-label={t('report.search')}
-        placeholder={t('report.search')}
-        leftSection={<Lens />}
-        maw={420}
-        value={typed}
-        onChange={(e) => show({ typed: e.currentTarget.value, first: 0 })}
-      />
-      {found.length > 0 && <Rows<(typeof rows)[number]> rows={found.slice(from, to)} rowKey={(r) => r.key} columns={columnsOf(t)} />}
-      <Group justify="space-between">
-        <Text role="status" size="sm" c="dimmed">
-          {found.length > 0
-            ? t('report.range', { from: count(t, from + 1), to: count(t, to), all: count(t, found.length) })
-            : t('common.none_found', { text: typed })}
-        </Text>
-        {found.length > pageSize && (
-          <Group gap="xs">
-            <Button size="xs" variant="default" disabled={from === 0} onClick={() => show({ typed, first: from - pageSize })}>
-              {t('report.previous')}
-            </Button>
-            <Button size="xs" variant="default" disabled={to === found.length} onClick={() => show({ typed, first: to })}>
-              {t('report.next')}
-            </Button>
-          </Group>
-        )}
-      </Group>
-    </Stack>
-  )
-}
+const keyOf = (r: Row) => JSON.stringify([r.kind, r.application, r.key_manager, r.client_id, r.api_key, r.key_type, r.granted_by])
 
 /** AccessReport lists who may call an API, and who has granted that. */
 export const AccessReport = ({ id, name }: { id: string; name: string }) => {
   const t = useText()
-  const report = useGet(['subscriptions', 'report', id], '/admin/v1/apis/{id}/access', { path: { id } }, { staleTime: 0 })
   const download = useAct(() => save(`/admin/v1/apis/${encodeURIComponent(id)}/access?format=csv`, `${name}-access.csv`), [])
   return (
     <Section
@@ -127,9 +76,15 @@ export const AccessReport = ({ id, name }: { id: string; name: string }) => {
         </Button>
       }
     >
-      <Failure error={report.error ?? download.error} />
-      {report.isPending && <Loading />}
-      {report.data && (report.data.items.length > 0 ? <Callers all={report.data.items} /> : <Empty>{t('report.empty')}</Empty>)}
+      <Failure error={download.error} />
+      <Listing<Row>
+        of={['subscriptions', 'report', id]}
+        ask={(page, signal) => call('get', '/admin/v1/apis/{id}/access', { path: { id }, query: { ...page, limit: pageSize }, signal })}
+        search={t('report.search')}
+        rowKey={keyOf}
+        empty={t('report.empty')}
+        columns={columnsOf(t)}
+      />
     </Section>
   )
 }
