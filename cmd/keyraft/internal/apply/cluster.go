@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -62,7 +63,8 @@ type cluster struct {
 	schemas      schemas
 	applications *memo[applicationList] // forgotten when applications have changed
 	connectors   []connector
-	admins       *memo[bool] // whether the caller administers the tenant
+	admins       *memo[bool]               // whether the caller administers the tenant
+	listings     map[collectionOf]*listing // only while the plan is made
 }
 
 // memo remembers one value for each tenant. It is safe for concurrent use.
@@ -163,11 +165,16 @@ func (c *cluster) isAdmin(ctx context.Context, tenant string) (bool, error) {
 
 // listAll reads every page of a list.
 func listAll[T any](ctx context.Context, c *cluster, path string) ([]T, error) {
-	var all []T
+	all, _, err := listUpTo[T](ctx, c, path, math.MaxInt)
+	return all, err
+}
+
+// listUpTo reads the pages of a list until it has most items.
+func listUpTo[T any](ctx context.Context, c *cluster, path string, most int) (all []T, isWhole bool, err error) {
 	path, filter, _ := strings.Cut(path, "?")
 	query, err := url.ParseQuery(filter)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 
 	query.Set("limit", "200") // 200 SAML documents still fit into one response
@@ -177,10 +184,10 @@ func listAll[T any](ctx context.Context, c *cluster, path string) ([]T, error) {
 			Next  string `json:"next_cursor"`
 		}
 		if err := c.get(ctx, path+"?"+query.Encode(), &page); err != nil {
-			return nil, err
+			return nil, false, err
 		}
-		if all = append(all, page.Items...); page.Next == "" {
-			return all, nil
+		if all = append(all, page.Items...); page.Next == "" || len(all) >= most {
+			return all, page.Next == "", nil
 		}
 		query.Set("cursor", page.Next)
 	}
@@ -193,7 +200,7 @@ type stored struct {
 	members   object // those that a file may have
 	createdAt int64  // Unix seconds; 0 for permanent objects
 	path      string
-	etag      string
+	etag      string // "" if it is from a list
 	warnings  []string
 	secret    string // the member of a secret that is stored, but not shown; "" for none
 	newSecret bool   // the response carried a client secret
@@ -214,6 +221,10 @@ type stored struct {
 
 // read returns an object, or nil if it does not exist.
 func (c *cluster) read(ctx context.Context, t target) (*stored, error) {
+	if found, err := c.readListed(ctx, t); found != nil || err != nil {
+		return found, err
+	}
+
 	path := tenantPrefix(t.tenant) + t.kind.path
 	switch {
 	case t.kind.name == kindApplication:
@@ -261,18 +272,28 @@ func (c *cluster) readAt(ctx context.Context, t target, path string) (*stored, e
 	return found, nil
 }
 
-// decodeStored converts a response to the form that files have. It returns nil for a global key manager that
-// the tenant only inherits, and for an object that t cannot mean.
+// decodeStored is toStored for a response.
 func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (*stored, error) {
 	var raw object
 	if err := decodeJSON(answer.Body, &raw); err != nil {
 		return nil, err
 	}
+
+	found, err := c.toStored(ctx, t, raw)
+	if found != nil {
+		found.etag = answer.ETag
+	}
+	return found, err
+}
+
+// toStored converts an object of the API to the form that files have. It returns nil for a global key manager that
+// the tenant only inherits, and for an object that t cannot mean.
+func (c *cluster) toStored(ctx context.Context, t target, raw object) (*stored, error) {
 	if isInherited(t, raw) || isForeign(t, raw) {
 		return nil, nil
 	}
 
-	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
+	found := &stored{name: t.name, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
 	found.hasOverlap = raw["previous_secret_valid"] == true
 	found.isStopped = t.kind.name == kindAgent && raw["status"] == "stopped"
 	found.hasLostPlan = hasLostPlan(raw)

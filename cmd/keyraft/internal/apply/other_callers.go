@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -62,8 +63,7 @@ func (p *Plan) listOtherCallers(ctx context.Context, tenant, api string, known m
 	var callers []string
 	isDescribed := map[string]bool{}
 	for _, version := range slices.Backward(versions) {
-		query := url.Values{"api": {version}, "state": {"active"}}
-		all, err := listAll[object](ctx, p.cluster, findKind(kindSubscription).collectionPath(tenant)+"?"+query.Encode())
+		all, err := p.cluster.listActiveSubscriptions(ctx, tenant, version)
 		if err != nil {
 			return nil, ignoreStatus(err, http.StatusForbidden, http.StatusNotFound)
 		}
@@ -71,10 +71,20 @@ func (p *Plan) listOtherCallers(ctx context.Context, tenant, api string, known m
 		for _, raw := range all {
 			_, holder, _ := strings.Cut(nameSubscription(raw), "/")
 			if isDescribed[holder] = isDescribed[holder] || known[tenant+"/"+textOf(raw, "id")]; !isDescribed[holder] && version == api {
-				raw["application"] = cmp.Or(raw["application_name"], raw["application"])
-				callers = append(callers, describeSubscriber(raw))
+				named := maps.Clone(raw)
+				named["application"] = cmp.Or(raw["application_name"], raw["application"])
+				callers = append(callers, describeSubscriber(named))
 			}
 		}
 	}
 	return callers, nil
+}
+
+// listActiveSubscriptions returns those to one API. The caller must not modify them.
+func (c *cluster) listActiveSubscriptions(ctx context.Context, tenant, api string) ([]object, error) {
+	k := findKind(kindSubscription)
+	if l := c.listings[collectionOf{k, tenant}]; l != nil && l.isWhole {
+		return slices.DeleteFunc(slices.Clone(l.ofAPI[api]), func(raw object) bool { return raw["state"] != "active" }), nil
+	}
+	return listAll[object](ctx, c, k.collectionPath(tenant)+"?"+url.Values{"api": {api}, "state": {"active"}}.Encode())
 }

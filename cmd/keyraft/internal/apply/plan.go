@@ -140,15 +140,15 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{}, kept: f.kept,
 	}
 	stages := []func(context.Context, *Folder) error{
-		p.checkDocuments, p.readTenants, p.checkRoom, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
-		p.planGainedScopes, p.checkSteps, p.noteOtherCallers,
+		p.checkDocuments, p.readTenants, p.checkRoom, p.readLists, p.planDocuments, p.planLeftovers, p.checkAliases,
+		p.checkSubscriptions, p.planGainedScopes, p.checkSteps, p.noteOtherCallers,
 	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
 			return nil, err
 		}
 	}
-	c.call = call
+	c.call, c.listings = call, nil
 	return p, nil
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -91,4 +92,26 @@ func TestAnIssuersInlineMetadataNeedsNoAdvice(t *testing.T) {
 	}))
 	assert.NotContains(t, e.apply(0, folder).text, "write it that way")
 	assert.NotContains(t, e.apply(0, folder).says("the cluster matches the files").wroteNothing().text, "write it that way")
+}
+
+func TestALargeFolderIsComparedWithLists(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.shortenOpenAPI(t)
+	e.apply(0, describeShops())
+
+	e.interfere("GET /admin/v1/clients/c10", func() bool {
+		t.Error("an unchanged client was read by itself")
+		return false
+	})
+	e.apply(0, describeShops()).says("the cluster matches the files").wroteNothing()
+
+	e.run(0, "client", "create", "--id", "stranger", "--secret-out", filepath.Join(t.TempDir(), "secret"))
+	e.run(0, "subscription", "create", "api11", "--client-id", "stranger")
+	e.run(0, "client", "update", "c11", "--name", "By hand")
+	changed := strings.Replace(describeShops(), "name: app12}", "name: app12, spec: {description: New}}", 1)
+	changed = strings.Replace(changed, "client_id: c13}", "client_id: c13, state: blocked}", 1)
+	e.apply(0, changed, "--yes").says(`Update client "c11"`).says(`Update application "app12"`).says("Applied 3 of 3").
+		says(`client "stranger" may call it too`)
+	e.apply(0, changed).says("the cluster matches the files").wroteNothing()
 }
