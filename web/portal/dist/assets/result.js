@@ -1,1 +1,1 @@
-import{Xr as e,ii as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>{let r=n.useEffectEvent(()=>e.reset()),i=JSON.stringify(t);n.useEffect(()=>()=>r(),[i])};export{r as t};
+import{Yr as e,ri as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>{let r=n.useEffectEvent(()=>e.reset()),i=JSON.stringify(t);n.useEffect(()=>()=>r(),[i])};export{r as t};

@@ -1,1 +1,1 @@
-import{Xr as e,ii as t}from"./index.js";var n=t(e(),1),r=e=>(e+1)%1e6;function i(){let[,e]=n.useReducer(r,0);return e}export{i as t};
+import{Yr as e,ri as t}from"./index.js";var n=t(e(),1),r=e=>(e+1)%1e6;function i(){let[,e]=n.useReducer(r,0);return e}export{i as t};
