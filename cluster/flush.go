@@ -7,9 +7,13 @@ import (
 
 // A start after a crash applies again what was only in memory, which is most of its work. Pebble flushes only a full memtable, however
 // old. So the node flushes when writes have calmed down, and under a steady load after calmChecks checks.
+//
+// Random users' rows span their whole table, so every few flushes make Pebble rewrite tens of megabytes, however small they were.
+// Hence flushGap.
 const (
 	flushCheckEvery = 500 * time.Millisecond
-	calmChecks      = 40
+	calmChecks      = 600
+	flushGap        = time.Minute
 	minFlushBytes   = 256 << 10 // of log; less is quickly applied, and not worth a table
 )
 
@@ -20,6 +24,7 @@ func (d *folder) flushLoop(ctx context.Context) {
 		if isFlushDue(applied-flushed, applied-checked) {
 			_ = d.fsm.StartFlush() // a failed store stops the node by itself
 			flushed = applied
+			restFor(ctx, flushGap)
 		}
 		checked = applied
 	}

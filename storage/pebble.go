@@ -26,7 +26,11 @@ const (
 	slowDisk             = time.Second      // counted and logged, not yet a fault
 	bitsPerKey           = 10               // bloom filter: about 1 % false positives
 	manifestBytes        = 1 << 20          // from which Pebble may begin a new MANIFEST; each checkpoint copies it
-	retryPause           = 50 * time.Millisecond
+	// Level 0 is compacted at half of level0Threshold in sublevels. With Pebble's two, the flush for a checkpoint would be one of them,
+	// and double the compactions, each of which calls for the next checkpoint.
+	level0Threshold = 8
+	level0Stop      = 20 // sublevels before writes stall
+	retryPause      = 50 * time.Millisecond
 )
 
 // faultReporter stops the store when Pebble reports a disk error. While the store is being opened or built,
@@ -145,6 +149,8 @@ func pebbleOptions(o Options, t *faultReporter, c *counters) (*pebble.Options, f
 		Cache:                       cache,
 		MemTableSize:                uint64(o.MemTableBytes),
 		MemTableStopWritesThreshold: memTables,
+		L0CompactionThreshold:       level0Threshold,
+		L0StopWritesThreshold:       level0Stop,
 		CompactionConcurrencyRange:  compactionConcurrency,
 		DisableWAL:                  true, // the Raft log is the WAL
 		ReadOnly:                    o.ReadOnly,
