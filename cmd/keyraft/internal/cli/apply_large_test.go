@@ -113,5 +113,5 @@ func TestALargeFolderIsComparedWithLists(t *testing.T) {
 	changed = strings.Replace(changed, "client_id: c13}", "client_id: c13, state: blocked}", 1)
 	e.apply(0, changed, "--yes").says(`Update client "c11"`).says(`Update application "app12"`).says("Applied 3 of 3").
 		says(`client "stranger" may call it too`)
-	e.apply(0, changed).says("the cluster matches the files").wroteNothing()
+	e.apply(0, changed).says("No changes").wroteNothing()
 }
