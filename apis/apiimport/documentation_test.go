@@ -103,6 +103,24 @@ func TestADownloadNamesNoBackend(t *testing.T) {
 	assert.Nil(t, mustConvert(t, project).Document(room), "an api.yaml has its backend's credentials")
 }
 
+func TestADownloadKeepsEveryMemberOfAnExample(t *testing.T) {
+	t.Parallel()
+	const value = `{"servers":["a"],"server":"b","x-id":1}`
+	for _, response := range []string{
+		`{"content":{"application/json":{"schema":{"examples":[` + value + `]}}}}`,
+		`{"content":{"application/json":{"schema":{"default":` + value + `}}}}`,
+		`{"content":{"application/json":{"examples":{"one":{"dataValue":` + value + `}}}}}`,
+		`{"content":{"application/json":{"schema":{"x-examples":{"one":` + value + `}}}}}`,
+		`{"examples":{"application/json":` + value + `}}`,
+	} {
+		document := `{"openapi":"3.1.0","paths":{"/a":{"get":{"responses":{"200":` + response +
+			`,"default":{"x-backend":"secret","links":{"next":{"server":{"url":"https://secret.internal"}}}}}}}}}`
+		got := download(t, document, "")
+		assert.Contains(t, got, value, response)
+		assert.NotContains(t, got, "secret")
+	}
+}
+
 func TestADownloadHasOnlyWhatGatewaysServe(t *testing.T) {
 	t.Parallel()
 	const document = `openapi: 3.2.0

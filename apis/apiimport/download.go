@@ -32,10 +32,10 @@ var (
 	keptExtensions = strings.Fields(`x-nullable x-example x-examples x-enum-varnames x-enum-descriptions x-enumNames x-enumDescriptions
 		x-extensible-enum x-ms-enum x-ms-paths x-tagGroups x-displayName`)
 	// nameLists are the members whose own members have names that the author chooses, such as the header x-request-id.
-	nameLists = strings.Fields(`properties patternProperties $defs definitions schemas parameters headers examples requestBodies
-		securitySchemes securityDefinitions scopes mapping links encoding`)
+	nameLists = strings.Fields(`properties patternProperties $defs definitions schemas parameters headers requestBodies
+		securitySchemes securityDefinitions scopes mapping links encoding callbacks webhooks pathItems dependentSchemas`)
 	// dataMembers hold values of the API, in which no name has a meaning for OpenAPI.
-	dataMembers = strings.Fields("example value const enum security")
+	dataMembers = strings.Fields("example value dataValue default const enum security")
 	// gatewayExtension matches what is left out wherever it stands.
 	gatewayExtension = lazyregexp.New(`(?i)^x-(wso2|amazon-apigateway|kong|google|tyk|ibm|kusk)-`)
 )
@@ -47,22 +47,34 @@ const (
 	inRoot position = iota
 	inObject
 	inNameList
+	inResponses // as inNameList, but it can have extensions
+	inExamples  // as inNameList, but a schema has a list of values there, and Swagger 2 has values by their media type
 	inData
 )
 
 // enter returns the position within a member, and whether partners get that member.
 func (p position) enter(name string) (inner position, isKept bool) {
+	isExtension := strings.HasPrefix(strings.ToLower(name), "x-")
 	switch {
 	case gatewayExtension.MatchString(name):
 		return p, false
 	case p == inData:
 		return inData, true
-	case p == inNameList:
+	case p == inExamples && strings.Contains(name, "/"):
+		return inData, true
+	case p == inNameList, p == inExamples, p == inResponses && !isExtension:
 		return inObject, true
 	case name == "servers", name == "server", p == inRoot && slices.Contains([]string{"host", "basePath", "schemes"}, name):
 		return p, false
-	case strings.HasPrefix(strings.ToLower(name), "x-"):
+	case isExtension:
+		if name == "x-example" || name == "x-examples" {
+			return inData, true
+		}
 		return inObject, slices.Contains(keptExtensions, name)
+	case name == "responses":
+		return inResponses, true
+	case name == "examples":
+		return inExamples, true
 	case slices.Contains(nameLists, name):
 		return inNameList, true
 	case slices.Contains(dataMembers, name):
@@ -132,7 +144,9 @@ func (p *publisher) write(node *yaml.Node, at position) error {
 	case yaml.MappingNode:
 		return p.writeObject(node, at)
 	case yaml.SequenceNode:
-		if at != inData {
+		if at == inData || at == inExamples {
+			at = inData
+		} else {
 			at = inObject // as in an operation's list of parameters
 		}
 		if err := p.encoder.WriteToken(jsontext.BeginArray); err != nil {

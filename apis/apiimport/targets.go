@@ -235,7 +235,7 @@ func (r role) enter(name string) (inner role, counts bool) {
 		return role{ofPathItem, true}, true
 	case isExtension:
 		return role{kind: ofData}, slices.Contains(keptExtensions, name)
-	case slices.Contains(dataMembers, name), name == "default", name == "dataValue":
+	case slices.Contains(dataMembers, name):
 		return role{kind: ofData}, true
 	case r.kind == "links", r.kind == ofSchema && name == "examples":
 		return role{kind: ofData}, true
