@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/pasted"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -74,7 +75,7 @@ func (a *api) stopUserOrTree(r *request) error {
 		case in.Root != "":
 			return a.Revoker.RevokeTree(ctx, r.view, r.tenant, in.Root)
 		}
-		return a.stopTreeOf(ctx, r, in.Token)
+		return a.stopTreeOf(ctx, r, pasted.Token(in.Token))
 	})
 }
 

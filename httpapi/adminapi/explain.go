@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/internal/pasted"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -108,7 +109,7 @@ func (a *api) handleExplain(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, q); err != nil {
 		return err
 	}
-	if q.Token == "" {
+	if q.Token = pasted.Token(q.Token); q.Token == "" {
 		return invalidField("token", "send the access token to explain")
 	}
 	if err := checkList("audience", q.Audience); err != nil {

@@ -6,7 +6,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -153,11 +152,8 @@ func (x *revocationImpact) addFamily(f *state.RefreshFamily) {
 // previewRevocation handles POST /admin/v1/revocations/preview. It reports whom the revocation in the body
 // would affect.
 func (a *api) previewRevocation(r *request) error {
-	t := new(tokens.Target)
-	if err := httpapi.DecodeJSON(r.RequestCtx, t); err != nil {
-		return err
-	}
-	if err := t.Check(); err != nil {
+	t, err := r.decodeTarget()
+	if err != nil {
 		return err
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/pasted"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -62,11 +63,8 @@ func (a *api) handleRevoke(r *request) error {
 	if err != nil {
 		return err
 	}
-	target := new(tokens.Target)
-	if err := httpapi.DecodeJSON(r.RequestCtx, target); err != nil {
-		return err
-	}
-	if err := target.Check(); err != nil {
+	target, err := r.decodeTarget()
+	if err != nil {
 		return err
 	}
 	force, err := r.boolParam("force")
@@ -93,6 +91,18 @@ func (a *api) handleRevoke(r *request) error {
 		return err
 	}
 	return a.writeReceipt(r, done, start, timeout)
+}
+
+// decodeTarget reads and checks the body of a revocation.
+func (r *request) decodeTarget() (*tokens.Target, error) {
+	t := new(tokens.Target)
+	if err := httpapi.DecodeJSON(r.RequestCtx, t); err != nil {
+		return nil, err
+	}
+	if !namesOtherManager(t) { // nobody can check another server's opaque token, so checkTokenOf takes only an exact one
+		t.Token = pasted.Token(t.Token)
+	}
+	return t, t.Check()
 }
 
 // handleReceipt handles GET /admin/v1/receipt, the receipt for everything that has ended the tenant's tokens so far.

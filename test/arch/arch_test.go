@@ -82,7 +82,7 @@ var sdkFolders = []string{"sdk/...", "internal/gateway/...", "internal/match", "
 // forEveryPackage lists the helpers for errors, caches, timers and traces, which need no rule.
 var forEveryPackage = []string{
 	"internal/limit/tick", "internal/validation", "internal/limit/bounded", "internal/net/retryafter", "internal/tracing",
-	"internal/refusals", "internal/wording", "internal/lazyregexp",
+	"internal/refusals", "internal/wording", "internal/lazyregexp", "internal/pasted",
 }
 
 // libraryOwners maps each restricted library to the packages that may import it.

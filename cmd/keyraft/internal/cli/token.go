@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/pasted"
 	"github.com/keyraft/keyraft/sdk/admin"
 	"github.com/keyraft/keyraft/server/config"
 )
@@ -141,7 +142,7 @@ func tokenArgument(c console, args []string) (string, error) {
 		}
 		token = string(text)
 	}
-	if token = strings.TrimSpace(token); token == "" {
+	if token = pasted.Token(token); token == "" {
 		return "", usage.Errorf("the token is empty; give it, or - to read it from standard input")
 	}
 	return token, nil
