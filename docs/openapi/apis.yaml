@@ -124,7 +124,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIImportReport'}
-        <<: *create-problems
+        <<: *update-problems
   /admin/v1/apis/{id}/versions:
     post:
       operationId: createAPIVersion
@@ -589,6 +589,7 @@ components:
         any_audience: {$ref: '#/components/schemas/APIMembers/properties/any_audience'}
         overwrite: {type: boolean, description: 'If true, the document also replaces what was changed by hand'}
         dry_run: {type: boolean, description: 'If true, nothing is stored'}
+        expect: {type: string, description: 'The `fingerprint` of a dry run. The answer is 412 if the API has changed since, or the import would change something else'}
     APIChange:
       type: object
       required: [action, kind, name]
@@ -605,6 +606,7 @@ components:
         name: {type: string}
         result: {type: string, enum: [created, updated, unchanged]}
         dry_run: {type: boolean}
+        fingerprint: {type: string, description: 'Of a dry run. Send it as `expect` to import only what this report shows'}
         operations: {type: integer, description: How many the API has afterwards}
         closed: {type: integer, description: How many of them admit nobody}
         public: {type: integer, description: How many of them need no token}

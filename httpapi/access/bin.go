@@ -37,6 +37,7 @@ type BinLine struct {
 	Name      string `json:"name"`
 	Owner     string `json:"owner,omitempty"`
 	OwnerName string `json:"owner_name,omitempty"` // the owner's username, for display
+	CreatedAt int64  `json:"created_at,omitempty"` // of the record, which tells it from others with its ID
 	DeletedAt int64  `json:"deleted_at"`
 	DeletedBy string `json:"deleted_by"`
 	ExpiresAt int64  `json:"expires_at,omitempty"`
@@ -130,6 +131,9 @@ func (b Bin) lineOf(e *state.BinEntry) BinLine {
 	line := BinLine{
 		Entry: entryID(e), Kind: e.GetKind(), ID: e.GetId(), Name: cmp.Or(e.GetName(), e.GetId()), Owner: e.GetOwner(),
 		DeletedAt: e.GetDeletedAt() / 1000, DeletedBy: e.GetDeletedBy(), ExpiresAt: e.GetExpiresAt(),
+	}
+	if record, ok := e.Record().(interface{ GetCreatedAt() int64 }); ok {
+		line.CreatedAt = record.GetCreatedAt() / 1000
 	}
 	if owner, _ := b.View.User(b.Tenant, e.GetOwner()); owner != nil {
 		line.OwnerName = owner.GetUsername()

@@ -1,8 +1,10 @@
 package adminapi
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -29,4 +31,21 @@ func (b *apiBody) findFollowingAddress(old *state.API) string {
 		return ""
 	}
 	return moveAddress(b.Address, before, after)
+}
+
+// moveDocumentAddress makes an address from the document end in the API's context, if that is not the document's, at which
+// gateways serve nothing. It returns the changes with that of the address from stored.
+func (x *apiImport) moveDocumentAddress(b *apiBody, stored string, changes []apiimport.Change) []apiimport.Change {
+	settings := x.document.Settings
+	before := (&apiBody{Context: settings["context"], Version: settings["version"]}).expandedContext()
+	after := b.expandedContext()
+	moved := moveAddress(b.Address, before, after)
+	isInPlace := strings.HasSuffix(strings.TrimSuffix(b.Address, "/"), after)
+	if x.in.Address != "" || b.Address != settings["address"] || moved == "" || isInPlace && len(after) >= len(before) {
+		return changes
+	}
+
+	changes = slices.DeleteFunc(changes, func(c apiimport.Change) bool { return c.Kind == "setting" && c.Name == "address" })
+	b.Address = stored
+	return append(changes, setChosen("address", &b.Address, &moved)...)
 }

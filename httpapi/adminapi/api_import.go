@@ -34,6 +34,7 @@ type apiImportBody struct {
 	Schemes     map[string]*string `json:"schemes"` // null forgets a stand-in
 	Overwrite   bool               `json:"overwrite"`
 	DryRun      bool               `json:"dry_run"`
+	Expect      string             `json:"expect"` // the fingerprint of a dry run
 
 	Backend        string `json:"backend"`
 	SandboxBackend string `json:"sandbox_backend"`
@@ -58,6 +59,7 @@ type apiImportReport struct {
 	Name        string             `json:"name"`
 	Result      string             `json:"result"` // created, updated or unchanged
 	DryRun      bool               `json:"dry_run"`
+	Fingerprint string             `json:"fingerprint,omitempty"` // of a dry run
 	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the API, or its draft, waits for an administrator afterwards
 	Operations  int                `json:"operations"`
 	Closed      int                `json:"closed"`
@@ -130,7 +132,7 @@ func (a *api) importAPI(r *request) error {
 	}
 	for attempt := 1; ; attempt++ {
 		x := &apiImport{request: r, in: &in}
-		for _, step := range []func() error{x.convert, x.planAPI, x.planVisibleRoles, x.planScopes, x.planDocumentation} {
+		for _, step := range []func() error{x.convert, x.planAPI, x.planVisibleRoles, x.planScopes, x.planDocumentation, x.checkPreview} {
 			if err := step(); err != nil {
 				return err
 			}
@@ -210,8 +212,8 @@ func (x *apiImport) convert() (err error) {
 	case x.old.IsMCP():
 		return conflictError("exists", "name", "an MCP server has this name; choose another")
 	case x.in.Owner == nil && x.isAnotherDevelopers(x.old.GetOwner()):
-		return conflictError("exists", "owner", "the API %s belongs to a developer, who would go on deciding who may call it; "+
-			"delete it or choose another name, or name its owner to keep her settings and subscriptions", x.report.Name)
+		return conflictError("exists", "owner", "the API %s belongs to a developer, %s, who would go on deciding who may call it; "+
+			"delete it or choose another name, or name its owner to keep her settings and subscriptions", x.report.Name, x.nameOwner())
 	}
 	return unreadable
 }
@@ -220,6 +222,12 @@ func (x *apiImport) convert() (err error) {
 // to wait for the import.
 func (x *apiImport) isAnotherDevelopers(owner string) bool {
 	return owner != "" && x.caller.IsAdmin() && owner != x.caller.AsOwner()
+}
+
+// nameOwner returns the stored API's owner in a form that the member owner takes.
+func (x *apiImport) nameOwner() string {
+	user, _ := x.view.User(x.tenant, x.old.GetOwner()) // the ID does as well
+	return cmp.Or(user.GetUsername(), x.old.GetOwner())
 }
 
 // findAPI sets the API's name, and x.old. Unless the request names an API, a document never replaces another version
@@ -317,6 +325,7 @@ func (x *apiImport) planAPI() error {
 	if following := body.findFollowingAddress(x.old); following != "" && x.in.Address == "" {
 		merged.Changes = append(merged.Changes, setChosen("address", &body.Address, &following)...)
 	}
+	merged.Changes = x.moveDocumentAddress(&body, in.Stored.Settings["address"], merged.Changes)
 	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes), x.chooseOpenTo(&body),
 		setChosen("any_audience", &body.AnyAudience, x.in.AnyAudience),
 		setChosen("subscription", &body.Subscription, x.in.Subscription),

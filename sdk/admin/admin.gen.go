@@ -263,7 +263,10 @@ type APIImport struct {
 	Document string `json:"document"`
 
 	// DryRun If true, nothing is stored
-	DryRun      *bool    `json:"dry_run,omitzero"`
+	DryRun *bool `json:"dry_run,omitzero"`
+
+	// Expect The `fingerprint` of a dry run. The answer is 412 if the API has changed since, or the import would change something else
+	Expect      string   `json:"expect,omitzero"`
 	KeyManagers []string `json:"key_managers,omitzero"`
 
 	// Name The API to create or update. By default, it is made from the document's title, and another version of the API is never replaced
@@ -308,9 +311,12 @@ type APIImportReport struct {
 	Changes       []APIChange   `json:"changes"`
 
 	// Closed How many of them admit nobody
-	Closed int    `json:"closed"`
-	DryRun bool   `json:"dry_run"`
-	Name   string `json:"name"`
+	Closed int  `json:"closed"`
+	DryRun bool `json:"dry_run"`
+
+	// Fingerprint Of a dry run. Send it as `expect` to import only what this report shows
+	Fingerprint string `json:"fingerprint,omitzero"`
+	Name        string `json:"name"`
 
 	// Notes What was not converted exactly
 	Notes []struct {
@@ -2574,7 +2580,9 @@ type DeletedAPIUsageList struct {
 
 // DeletedRecord defines model for DeletedRecord.
 type DeletedRecord struct {
-	DeletedAt int64 `json:"deleted_at"`
+	// CreatedAt When the record was created
+	CreatedAt *int64 `json:"created_at,omitzero"`
+	DeletedAt int64  `json:"deleted_at"`
 
 	// DeletedBy Such as `user ann`, `client deploy` or `token ID`. A user who is gone, or is of another tenant, appears as her ID
 	DeletedBy string `json:"deleted_by"`

@@ -79,6 +79,46 @@ func TestARefusedImportAndADryRunStoreNothing(t *testing.T) {
 	}
 }
 
+func TestAnImportAppliesOnlyWhatItsPreviewHasShown(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	b.Await(200, "POST", apiImports, object{"document": tasksDocument})
+	request := object{"document": tasksDocument + "  /new: {get: {}}", "overwrite": true, "dry_run": true}
+	preview := func() {
+		request["dry_run"], request["expect"] = true, ""
+		request["expect"] = b.Await(200, "POST", apiImports, request).Field("fingerprint")
+		request["dry_run"] = false
+	}
+
+	preview()
+	b.Await(200, "PATCH", "/admin/v1/apis/tasks", object{"operations": []object{{"method": "POST", "path": "/{id}", "closed": true}}})
+	closed := b.Await(200, "GET", "/admin/v1/apis/tasks", nil).Body
+	assert.Equal(t, "expect", b.Await(412, "POST", apiImports, request).Field("field"))
+	assert.Equal(t, closed, b.Await(200, "GET", "/admin/v1/apis/tasks", nil).Body)
+
+	preview()
+	assert.Equal(t, "updated", b.Await(200, "POST", apiImports, request).Field("result"))
+	assert.Equal(t, "unchanged", b.Await(200, "POST", apiImports, request).Field("result"), "a repeat")
+}
+
+func TestAnImportedAddressEndsInTheChosenContext(t *testing.T) {
+	t.Parallel()
+	b := newImportFixture(t)
+	importAt := func(server string, options object) string {
+		options["document"] = strings.Replace(tasksDocument, "https://tasks.example/v1", server, 1)
+		options["name"] = "tasks"
+		b.Await(200, "POST", apiImports, options)
+		return b.Await(200, "GET", "/admin/v1/apis/tasks", nil).Field("address")
+	}
+
+	assert.Equal(t, "https://a.example/yard", importAt("https://a.example/depot", object{"context": "/yard"}))
+	assert.Equal(t, "https://a.example/yard", importAt("https://a.example/depot", object{}), "the context stays")
+	assert.Equal(t, "https://b.example/yard", importAt("https://b.example/depot", object{"overwrite": true, "context": "/yard"}))
+	assert.Equal(t, "https://b.example/yard", importAt("https://b.example", object{"overwrite": true, "context": "/yard"}))
+	assert.Equal(t, "https://b.example/depot", importAt("https://b.example/depot", object{"overwrite": true}))
+	assert.Equal(t, "https://c.example/own", importAt("https://b.example", object{"context": "/yard", "address": "https://c.example/own"}))
+}
+
 func TestAnImportBindsOnlyNewScopesToRoles(t *testing.T) {
 	t.Parallel()
 	b := newImportFixture(t)

@@ -20,11 +20,15 @@ var errNeedsYes = errors.New("this needs a yes, so nothing was done; to do it an
 // review tries a write in a dry run, and shows who would lose or gain an API. If the server lists something that needs a yes, it gets
 // that or fails. It returns the request to send. question is asked in a terminal in any case, unless it is "".
 func (a *api) review(ctx context.Context, op admin.Operation, question string) (admin.Request, error) {
-	return a.reviewBy(ctx, asDryRun(op), op, question)
+	answer, err := a.try(ctx, asDryRun(op))
+	if err != nil {
+		return admin.Request{}, err
+	}
+	return a.reviewAnswer(answer, op, question)
 }
 
-// reviewBy is review with the request that tries op.
-func (a *api) reviewBy(ctx context.Context, trial admin.Request, op admin.Operation, question string) (admin.Request, error) {
+// try sends the dry run of a write. The answer is empty if that has failed, but the write may go on without it.
+func (a *api) try(ctx context.Context, trial admin.Request) (json.RawMessage, error) {
 	sender, isUrgent := *a, endsAccess(trial)
 	if isUrgent {
 		sender.io.RetryTimeout = 0
@@ -38,11 +42,15 @@ func (a *api) reviewBy(ctx context.Context, trial admin.Request, op admin.Operat
 	case err == nil:
 	case refused && isUrgent, refusal != nil && refusal.field == "dry_run": // a node of format 2 cannot try every write
 	case refused, !a.yes && !isUrgent:
-		return admin.Request{}, err
+		return nil, err
 	default:
 		a.io.warn("warning: cannot tell who loses access: " + err.Error())
 	}
+	return answer, nil
+}
 
+// reviewAnswer is review with the answer to the dry run of op.
+func (a *api) reviewAnswer(answer json.RawMessage, op admin.Operation, question string) (admin.Request, error) {
 	changes := accessChangesIn(answer)
 	a.io.warn(describeAccess(changes))
 	return withOptions(op, changes), a.confirmChanges(changes, question)

@@ -96,7 +96,18 @@ func (a *api) importAPI(ctx context.Context, members map[string]any) (json.RawMe
 
 	trial := maps.Clone(members)
 	trial["dry_run"] = true
-	r, err := a.reviewBy(ctx, call.WithBody(trial).Untyped(), call.WithBody(members), "")
+	answer, err := a.try(ctx, call.WithBody(trial).Untyped())
+	if err != nil {
+		return nil, err
+	}
+
+	// While the user thinks about the question, a colleague can change the API.
+	var report admin.APIImportReport
+	isAsked := !a.yes && accessChangesIn(answer).NeedsConfirmation
+	if isAsked && json.Unmarshal(answer, &report) == nil && report.Fingerprint != "" {
+		members["expect"] = report.Fingerprint
+	}
+	r, err := a.reviewAnswer(answer, call.WithBody(members), "")
 	if err != nil {
 		return nil, err
 	}
