@@ -35,13 +35,16 @@ test('an edit stays with its row or line, whatever a colleague does to the list'
   const row = (path, more) => ({ method: 'GET', path, public: false, scopes: '', ...more })
   const base = [row('/a'), row('/b')]
   const mine = [row('/a', { public: true }), row('/b')]
-  assert.deepEqual(merge(base, mine, [row('/secret'), row('/b')]), [row('/secret'), ...mine])
+  assert.deepEqual(merge(base, mine, [row('/secret'), row('/b')]), [row('/secret'), row('/b')])
+  assert.deepEqual(merge(base, mine, [row('/b')]), [row('/b')])
+  assert.deepEqual(merge(base, [row('/a2'), row('/b')], [row('/b')]), [row('/b')])
   assert.deepEqual(merge(base, mine, [row('/b'), row('/c'), row('/a', { scopes: 'x' })]), [row('/a', { public: true, scopes: 'x' }), row('/c'), row('/b')])
   assert.deepEqual(merge(base, mine, [row('/a')]), [mine[0]])
   assert.deepEqual(merge(mine, [row('/a2', { public: true }), row('/b')], base), [row('/a2'), row('/b')])
 
   const claims = (...texts) => merge(...texts, 'bound_claims')
   assert.equal(claims('repo = a', 'repo = a\nenv = prod', 'repo = b\nref = main'), 'repo = b\nref = main\nenv = prod')
+  assert.equal(claims('repo = a\nenv = x', 'repo = b\nenv = x', 'env = x'), 'env = x')
   assert.equal(claims('', 'env = prod', 'ref = main'), 'ref = main\nenv = prod')
   assert.deepEqual(merge({ hosts: 'a\nb' }, { hosts: 'a\nb\nc' }, { hosts: 'b' }), { hosts: 'b\nc' })
   assert.equal(merge('{\n"a": 1\n}', '{\n"a": 2\n}', '{\n"a": 3\n}', 'attributes'), '{\n"a": 2\n}')

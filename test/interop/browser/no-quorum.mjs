@@ -19,6 +19,8 @@ test('without a quorum, the page names the missing nodes, also after a reload', 
   await told(ada.window, 'No leader')
   await ada.main.getByText('not reachable').nth(1).waitFor()
   await ada.main.getByRole('figure', { name: 'Tokens per second' }).getByText(/refused 0\/s/).waitFor()
+  await ada.button('Download a backup')
+  await ada.main.locator('section', { hasText: 'Download a backup' }).getByRole('alert').waitFor()
   await ada.picture('no-quorum')
   assert.equal(await ada.main.getByText(/doesn’t respond/).count(), 0)
 })

@@ -174,7 +174,7 @@ test('subscriptions', async (t) => {
     await bob.row('notes').getByText('also requested: notes:write').waitFor()
     await bob.picture('more-scopes')
     await pia.go('/apis/notes?tab=subscriptions', 'notes')
-    await pia.row('Diary').getByText('also requested').waitFor()
+    await pia.row('Diary').getByText('also requested').first().waitFor()
     await pia.picture('more-scopes-waiting')
     await pia.button('Review', pia.row('Diary'))
     assert.ok(await pia.dialog.getByLabel('notes:write').isChecked())

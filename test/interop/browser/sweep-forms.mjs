@@ -1,12 +1,14 @@
 // Every form of the portal that writes, by its file and component. Each makes its records under the name n, and returns:
 //
-//   page, opens       where the form is, and the buttons that open its dialog
+//   page, opens       where the form is, and the buttons that open its dialog; row is a text of the row that has them
 //   prepare, types    what is chosen, and what is typed into which field
 //   presses, agrees   its button, and that of a question which follows
 //   creates           the list that gains one item; with goesOn, the act has further steps
 //   edits, theirs     the record that it changes, and a colleague's change of it; stores is what the user's own leaves there
 //   clash             the colleague's change of the user's field, unless 'theirs' can stand for 'mine'
 //   once, shows       it shows a secret; the page shows this text in the end
+//   about             the row that its dialog stands in, or a function that removes it, unless that is the page's record
+//   late, left        what the dialog says if a colleague decides first, and if its row leaves; with needsNoRow, it works then too
 
 import { generateKeyPairSync } from 'node:crypto'
 import { address } from '../lib/keyraft.mjs'
@@ -31,6 +33,10 @@ const subscription = async (name, offer = {}, terms = {}) => {
   const { id } = await api('POST', '/applications', { name })
   const made = await api('POST', '/subscriptions', { api: name, application: id, ...terms })
   return { page: `/apis/${name}?tab=subscriptions`, record: `/subscriptions/${made.id}` }
+}
+const request = async (name) => {
+  const { page, record } = await subscription(name, {}, { state: 'requested' })
+  return { page, about: record, opens: ['Review'], late: 'already decided this request. Your decision was not saved.', left: 'withdrawn or deleted' }
 }
 const metadata = (id) => `<EntityDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata" entityID="${id}"><SPSSODescriptor protocolSupportEnumeration="urn:oasis:names:tc:SAML:2.0:protocol"><AssertionConsumerService index="0" Binding="urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST" Location="${id}/acs"/></SPSSODescriptor></EntityDescriptor>`
 
@@ -189,7 +195,7 @@ export const forms = {
     const plans = [`${n}a`, `${n}b`]
     for (const name of plans) await api('POST', '/plans', { name })
     const { page, record } = await subscription(n, { plans, default_plan: plans[0] })
-    return { page, opens: ['Manage', 'Choose plan'], prepare: ({ field }) => field('Plan').selectOption(plans[1]), edits: record, stores: { plan: plans[1] } }
+    return { page, about: record, opens: ['Manage', 'Choose plan'], prepare: ({ field }) => field('Plan').selectOption(plans[1]), edits: record, stores: { plan: plans[1] } }
   },
   async 'parts/subscription-new NewSubscription'(n) {
     const [{ id }] = await Promise.all([api('POST', '/applications', { name: n }), api('POST', '/apis', { name: n })])
@@ -200,12 +206,12 @@ export const forms = {
     await api('POST', '/apis', { name: n })
     return { page: `/apis/${n}`, opens: ['Deprecate'], presses: /^(Deprecate|Save)$/, edits: `/apis/${n}`, stores: { deprecated: true } }
   },
-  'parts/dialog Danger: delete': async (n) => (await api('POST', '/plans', { name: n }), { page: `/plans/named/${n}`, opens: ['Delete'], presses: 'Delete', shows: 'Plans' }),
+  'parts/dialog Danger: delete': async (n) => (await api('POST', '/plans', { name: n }), { page: `/plans/named/${n}`, opens: ['Delete'], presses: 'Delete', shows: 'Plans', late: 'somebody else has deleted this' }),
   'parts/dialog Danger: disable': async (n) => (await client(n), { page: `/clients/${n}`, opens: ['Disable'], presses: 'Disable', shows: 'disabled' }),
   async 'parts/dialog Danger: regenerate'(n) {
     const at = await application(n)
-    await api('POST', `${at}/api-keys`, { key_type: 'PRODUCTION' })
-    return { page: `${at}?tab=api-keys`, opens: ['Regenerate'], presses: 'Regenerate', once: true, shows: 'API keys' }
+    const { id } = await api('POST', `${at}/api-keys`, { key_type: 'PRODUCTION' })
+    return { page: `${at}?tab=api-keys`, about: `${at}/api-keys/${id}`, opens: ['Regenerate'], presses: 'Regenerate', once: true, shows: 'API keys' }
   },
   async 'parts/dialog Danger: leaked secret of a client'(n) {
     await client(n)
@@ -217,16 +223,33 @@ export const forms = {
     await api('POST', `${record}/secrets`, {})
     return { page, ...endsLeaked }
   },
-  'parts/dialog Danger: block': async (n) => ({ page: (await subscription(n)).page, opens: ['Manage', 'Block'], presses: 'Block', shows: 'blocked' }),
-  async 'parts/review Decide'(n) {
-    const { page } = await subscription(n, {}, { state: 'requested' })
-    return { page, opens: ['Review'], presses: 'Approve', shows: 'active' }
+  async 'parts/dialog Danger: block'(n) {
+    const { page, record } = await subscription(n)
+    return { page, about: record, needsNoRow: true, opens: ['Manage', 'Block'], presses: 'Block', shows: 'blocked' }
   },
+  async 'parts/dialog Danger: end a subscription'(n) {
+    const { page, record } = await subscription(n)
+    return { page, about: record, opens: ['Manage', 'Delete'], presses: 'Delete', shows: 'No subscriptions yet.', late: 'no longer in the list' }
+  },
+  async 'parts/dialog Danger: purge'(n) {
+    await client(n)
+    await api('DELETE', `/clients/${n}`)
+    const about = () => api('POST', `/clients/${n}/undelete`)
+    return { page: `/bin?kind=client&search=${n}`, about, opens: ['Purge'], presses: 'Purge', late: 'no longer in the list' }
+  },
+  async 'parts/dialog Danger: second factor'(n) {
+    const { id } = await api('POST', '/users', { username: n, imported: { totp_secret: 'JBSWY3DPEHPK3PXPJBSWY3DPEHPK3PXP' } })
+    const [factor] = (await api('GET', `/users/${id}/credentials`)).items
+    const prepare = ({ dialog }) => dialog.getByText(`${n} can no longer sign in with it`).waitFor()
+    return { page: `/users/${id}?tab=sign-ins`, about: `/users/${id}/credentials/${factor.id}`, row: 'authenticator', opens: ['Delete'], prepare, presses: 'Delete', late: 'no longer in the list' }
+  },
+  'parts/review Decide: approve': async (n) => ({ ...(await request(n)), presses: 'Approve', shows: 'active' }),
+  'parts/review Decide: decline': async (n) => ({ ...(await request(n)), prepare: (person) => person.button('Decline', person.dialog), presses: 'Decline', shows: 'declined' }),
   'parts/rotation Rotation': () => ({ page: '/cluster', opens: [/^Rotate now: DPoP nonces/], presses: 'Rotate now', creates: '/cluster/keys' }),
   async 'parts/scope-choice ChooseScopes'(n) {
     await api('POST', '/scopes', { name: n })
     const { page, record } = await subscription(n, { operations: [{ path: '/*', scopes: [n] }] }, { scopes: [] })
-    return { page, opens: ['Manage', 'Choose scopes'], prepare: tick(n), edits: record, stores: { scopes: [n] } }
+    return { page, about: record, opens: ['Manage', 'Choose scopes'], prepare: tick(n), edits: record, stores: { scopes: [n] } }
   },
   'parts/signals Signals': async (n) => (await provider(n), {
     page: `/identity-providers/provider/${n}?tab=signals`, presses: 'Apply', edits: `/identity-providers/${n}`, types: { 'Ask the provider again after': '7' }, stores: { recheck_after: 420 }, theirs: { max_unconfirmed: 7200 }, clash: { recheck_after: 600 },

@@ -30,7 +30,7 @@ export function listForms() {
 
 export const operator = (t, options) => signedIn(t, undefined, { allowed: /status of 4|net::ERR_(FAILED|INTERNET_DISCONNECTED)/, ...options })
 
-const isWrite = (r) => r.method() !== 'GET' && isReal(r) && !/(preview|discover|passes|\/portal\/session)$/.test(new URL(r.url()).pathname)
+export const isWrite = (r) => r.method() !== 'GET' && isReal(r) && !/(preview|discover|passes|\/portal\/session)$/.test(new URL(r.url()).pathname)
 
 // befall hands the page's writes to mishap while steps run, and returns how many there were.
 export async function befall(window, mishap, steps) {
@@ -56,9 +56,16 @@ export async function loseAnswer(route) {
 const keyOf = (exchange) => exchange.request().headers()['idempotency-key']
 const timeless = (record) => JSON.stringify(record, (name, value) => (['generation', 'updated_at', 'status'].includes(name) ? undefined : value))
 
+// fill opens a form, and enters its input.
+export async function fill(person, { row, opens = [], types = {}, prepare }) {
+  for (const name of opens) await person.button(name, row && person.row(row))
+  await prepare?.(person)
+  for (const [label, text] of Object.entries(types)) await person.field(label).fill(text)
+}
+
 export async function sweep(person, form) {
   const { window, main, dialog } = person
-  const { page, opens = [], types = {}, prepare, presses = 'Save', agrees, creates, edits, theirs, shows, once, goesOn } = form
+  const { page, opens = [], types = {}, presses = 'Save', agrees, creates, edits, theirs, shows, once, goesOn } = form
   const within = opens.length ? dialog.first() : main
   const button = within.getByRole('button', { name: presses, exact: true }).last()
   const settles = () => window.locator('form[aria-busy=true]').waitFor({ state: 'detached' })
@@ -69,11 +76,6 @@ export async function sweep(person, form) {
   }
   const count = async () => (await api('GET', creates)).items.length
   const read = async () => timeless(creates ? await count() : await api('GET', edits ?? '/audit?hide_logins=true&limit=1000'))
-  const fill = async () => {
-    for (const name of opens) await person.button(name)
-    await prepare?.(person)
-    for (const [label, text] of Object.entries(types)) await person.field(label).fill(text)
-  }
   const assertKept = async () => {
     for (const [label, text] of Object.entries(types)) assert.equal(await person.field(label).inputValue(), text, label)
   }
@@ -83,19 +85,8 @@ export async function sweep(person, form) {
     if (isAsked) await dialog.last().getByRole('button', { name: agrees, exact: true }).click()
   }
 
-  // A refetch in the background would show such a record's new state, and take its dialog away before the repeat.
-  const reads = { open: Promise.withResolvers(), areHeld: false, underWay: new Set() }
-  if (shows) {
-    await window.route('**/v1/**', async (route) => {
-      if (route.request().method() !== 'GET') return route.fallback()
-      if (reads.areHeld) await reads.open.promise
-      else reads.underWay.add(route.request().response().catch(() => {}))
-      return route.fallback()
-    })
-  }
-
   await window.goto(`${address}/portal${page}`)
-  await fill()
+  await fill(person, form)
   await button.waitFor()
   const before = await read()
 
@@ -110,7 +101,7 @@ export async function sweep(person, form) {
   }
   const refused = await befall(window, refuseOldLogin, async () => {
     await window.context().setOffline(false)
-    if (opens.length) await fill()
+    if (opens.length) await fill(person, form)
     await press()
     await says('Sign in again')
   })
@@ -128,8 +119,6 @@ export async function sweep(person, form) {
     assert.equal(await read(), changed, 'a write has passed a change that its author had not seen')
   }
 
-  reads.areHeld = true
-  await Promise.all(reads.underWay)
   const unwritten = await read()
   let key
   const lost = await befall(window, (route) => ((key = keyOf(route)), loseAnswer(route)), async () => {
@@ -141,7 +130,6 @@ export async function sweep(person, form) {
   if (!goesOn) assert.notEqual(written, unwritten, 'the write whose answer was lost has not happened')
 
   const [repeat] = await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && r.ok()), press(false)])
-  reads.open.resolve()
   if (!edits) assert.equal(keyOf(repeat), key) // an edit that the page has seen stored has nothing left to send
   await settles()
   if (once) {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { launch, quit } from './browser.mjs'
+import { decideFirst, removeRow } from './sweep-colleague.mjs'
 import { forms } from './sweep-forms.mjs'
 import { listForms, operator, sweep } from './sweep.mjs'
 
@@ -16,6 +17,16 @@ test('every form that writes is in the frame and in the sweep', () => {
 })
 
 const chosen = new RegExp(process.env.KEYRAFT_FORMS ?? '')
-for (const [i, [name, make]] of Object.entries(forms).entries()) {
-  if (chosen.test(name)) test(name, async (t) => sweep(await operator(t), await make(`swept${i}x`)))
-}
+const swept = [...Object.entries(forms).entries()].filter(([, [name]]) => chosen.test(name))
+for (const [i, [name, make]] of swept) test(name, async (t) => sweep(await operator(t), await make(`swept${i}x`)))
+
+test('a colleague is quicker than a dialog', async (t) => {
+  const person = await operator(t)
+  await person.window.clock.install()
+  for (const [i, [name, make]] of swept) {
+    const form = await make(`late${i}x`)
+    if (!form.opens) continue
+    await t.test(`${name}: she decides first`, () => decideFirst(person, form))
+    await t.test(`${name}: its row leaves`, async () => removeRow(person, await make(`left${i}x`)))
+  }
+})

@@ -27,6 +27,9 @@ test('drafts and versions', async (t) => {
   await t.test('the developer sees that her change waits, and discards it', async () => {
     await moveBackend('http://wrong.internal')
     await pia.button('Discard the draft')
+    await pia.dialog.getByText('These changes are lost').waitFor()
+    await pia.picture('discard-draft')
+    await pia.confirm('Discard the draft')
     await pia.main.getByText('These changes wait for an administrator').waitFor({ state: 'detached' })
     assert.equal((await admin('GET', '/apis/maps')).unconfirmed, undefined)
   })

@@ -22,6 +22,7 @@ import { IconButton, Loading, Page } from './parts/parts'
 import { LanguageChoice, Theme } from './parts/preferences'
 import { ReadOnly } from './parts/offer'
 import { linkTo, session, SessionContext, useRights, type Right, type Session } from './parts/session'
+import { StrayFailure } from './parts/stray-failure'
 import { changeWarnings } from './parts/warnings'
 import { Search } from './search'
 import { load, preferred, TextContext, textOf, useText, type Language, type Text as Texts } from './text/text'
@@ -77,6 +78,7 @@ export const App = () => {
                 <Shell who={kept} language={remember} />
                 <WriteQuestion />
                 <NewScopesQuestion />
+                <StrayFailure />
                 {!me && <EndedLogin onLogin={check} />}
               </SessionContext>
             ) : (

@@ -5,6 +5,7 @@ import { createRoot } from 'react-dom/client'
 import { Problem, nonce, root } from './api/client'
 import { App } from './app'
 import { brandColours, brandTheme } from './parts/brand'
+import { loadUnlessHeld } from './parts/hold'
 import './styles'
 import './portal.css'
 
@@ -75,6 +76,7 @@ const client = new QueryClient({
     queries: {
       networkMode: 'always',
       refetchOnReconnect: true,
+      persister: loadUnlessHeld,
       staleTime: 5_000,
       // send has already repeated what a node itself has refused.
       retry: (times, error) =>

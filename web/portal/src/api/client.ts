@@ -85,7 +85,10 @@ const retryAfter = (answer: Response) => {
 
 /** changesNothing reports whether a request only reads, as previews and dry runs do too. */
 const changesNothing = (method: string, path: string) =>
-  method === 'GET' || /[?&]dry_run=true(&|$)/.test(path) || (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
+  method === 'GET' ||
+  method === 'HEAD' ||
+  /[?&]dry_run=true(&|$)/.test(path) ||
+  (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
 
 const noAnswer = (reads: boolean) => new Problem(0, reads ? 'unreachable' : 'outcome_unknown', '')
 
@@ -119,7 +122,7 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
     if (answer.status === 401 && !tooLongAgo(answer)) ended()
     throw await refused(answer)
   }
-  const isChange = (init.method ?? 'GET') !== 'GET'
+  const isChange = !['GET', 'HEAD'].includes(init.method ?? 'GET')
   if (isChange && answer.headers.get('Content-Type')?.includes('/json'))
     answered(
       await answer
@@ -170,6 +173,10 @@ const unsettled = new Map<string, { headers: Record<string, string>; options: Re
 /** forgetWrites ends an intent: the same request is a new write from now on. */
 export const forgetWrites = () => unsettled.clear()
 
+let writesUnderWay = 0
+/** isWriting reports whether a write may have happened of which the page has not heard yet. */
+export const isWriting = () => writesUnderWay > 0 || unsettled.size > 0
+
 /** call sends an API request. It throws a Problem on failure. */
 export const call = async <P extends keyof paths, M extends Method>(
   method: M,
@@ -212,7 +219,8 @@ export const call = async <P extends keyof paths, M extends Method>(
 
   for (let attempt = 1; ; attempt++) {
     try {
-      const answer = await send(target(), { ...init, headers })
+      if (!reads) writesUnderWay++
+      const answer = await send(target(), { ...init, headers }).finally(() => reads || writesUnderWay--)
       const isJSON = answer.status !== 204 && answer.headers.get('Content-Type')?.includes('json')
       const body = isJSON ? await answer.json().catch(() => Promise.reject(noAnswer(reads))) : undefined
       if (!reads) unsettled.delete(request)
@@ -351,8 +359,9 @@ export const save = async (path: string, name: string) => {
  * browser marks the request as same-origin. Browsers do that only over TLS or on localhost.
  */
 export const saveLarge = async (path: string, name: string) => {
-  if (!isSecureContext) return void (await save(path, name))
-  await renew() // a download cannot be repeated if the token has expired
+  // The page never hears how the browser's download ends. So it asks first, and `save` gets the reason for a refusal.
+  const isOffered = () => renew().then(() => send(path, { method: 'HEAD', headers: { Accept: '*/*' } })) // with a token that lasts
+  if (!isSecureContext || !(await isOffered().catch(() => false))) return void (await save(path, name))
   Object.assign(document.createElement('a'), { href: base + path, download: name }).click()
 }
 

@@ -4,6 +4,7 @@ import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { useAct } from '../parts/act'
+import { Danger } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { labelOf } from '../parts/labels'
 import { Rows } from '../parts/listing'
@@ -58,7 +59,6 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   const seen = useGet(['apis', id, 'confirmation'], '/admin/v1/apis/{id}/confirmation', { path }).data
   const match = `"${seen?.generation}"`
   const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match, body: {} }), ['apis', 'subscriptions'])
-  const withdraw = useAct(() => call('delete', '/admin/v1/apis/{id}/draft', { path, match }), ['apis'])
 
   const warnings = confirm.data?.warnings?.map((text) => (
     <Text key={text} size="sm" lang="en">
@@ -107,7 +107,7 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
           </Text>
         )}
         {admin && !cluster && confirm.isSuccess && <Text size="sm">{t('apis.confirm_global')}</Text>}
-        <Failure error={confirm.error ?? withdraw.error} />
+        <Failure error={confirm.error} />
         <Group gap="xs">
           {admin && (
             <WriteButton size="xs" {...confirm.button()}>
@@ -115,9 +115,19 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
             </WriteButton>
           )}
           {isOwner && seen.has_draft && (
-            <WriteButton size="xs" variant="default" {...withdraw.button()}>
-              {t('apis.withdraw')}
-            </WriteButton>
+            <Danger
+              subtle
+              label={t('apis.withdraw')}
+              title={t('apis.withdraw')}
+              act={() => call('delete', '/admin/v1/apis/{id}/draft', { path, match })}
+              changes={['apis']}
+              text={
+                <>
+                  {t('apis.withdraw_help')}
+                  {seen.changes.length > 0 && <Difference of={seen.changes} isNew={false} />}
+                </>
+              }
+            />
           )}
         </Group>
       </Stack>

@@ -1,7 +1,7 @@
 import { Button, Checkbox, FileInput, Group, List, SimpleGrid, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { useLocation, useSearch } from 'wouter'
-import { call } from '../api/client'
+import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { AccessChanges, askToConfirm, optionsOf } from '../parts/access-changes'
 import { useAct } from '../parts/act'
@@ -12,6 +12,8 @@ import { idOf } from '../parts/mapping'
 import { textOf } from '../parts/parse'
 import { Page, Section } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
+import { useResultOf } from '../parts/result'
+import { useRights } from '../parts/session'
 import { Form, Submit } from '../parts/submit'
 import { useText } from '../text/text'
 import { apiList } from './api-access'
@@ -31,10 +33,12 @@ const schemeOf = (text: string) => {
 export const APIImport = () => {
   const t = useText()
   const [, go] = useLocation()
+  const { admin } = useRights()
   const [file, setFile] = useState<File | null>(null)
   const query = new URLSearchParams(useSearch())
   const form = useForm({
     name: query.get('name') ?? '',
+    owner: query.get('owner') ?? '',
     succeeds: '',
     context: '',
     backend: '',
@@ -47,10 +51,9 @@ export const APIImport = () => {
   const preview = useAct(async (chosen: unknown) => {
     const source = chosen instanceof File ? chosen : file
     if (!source) throw null
-    const owner = form.values.name === query.get('name') ? (query.get('owner') ?? undefined) : undefined
     const body: Import = {
       ...form.values,
-      owner,
+      owner: form.values.owner || undefined,
       backend: form.values.backend.trim() || undefined,
       schemes: Object.fromEntries(form.values.schemes.map(schemeOf)),
       document: await textOf(source),
@@ -58,13 +61,29 @@ export const APIImport = () => {
     return { file: source, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])
   const save = useAct(
-    (body: Import) => {
-      const changes = preview.data?.report.access_changes
-      return call('post', '/admin/v1/api-imports', { body, query: optionsOf(changes), before: () => askToConfirm(t, changes) })
+    async () => {
+      const { body, report } = preview.data!
+      const changes = report.access_changes
+      try {
+        return await call('post', '/admin/v1/api-imports', {
+          body: { ...body, expect: report.fingerprint },
+          query: optionsOf(changes),
+          before: () => askToConfirm(t, changes),
+        })
+      } catch (error) {
+        if (!(error instanceof Problem && error.status === 412)) throw error
+        await preview.mutateAsync(file).catch(form.setProblem)
+        throw t('import.outdated')
+      }
     },
     ['apis', 'scopes', 'roles', 'subscriptions'],
     (report) => go(`/apis/${idOf(report.name)}`),
   )
+  useResultOf(save, settings, file?.name, file?.lastModified)
+  const rename = (name: string) => {
+    if (form.values.owner === query.get('owner')) form.set('owner', '') // she owns the API that the link has named
+    form.set('name', name)
+  }
   // Only what the user has seen can be imported.
   const seen = preview.data?.file === file && preview.data?.settings === settings ? preview.data : undefined
   return (
@@ -83,11 +102,25 @@ export const APIImport = () => {
             }}
           />
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
-            <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
+            <TextInput
+              label={t('common.name')}
+              placeholder={t('import.from_document')}
+              {...form.text('name')}
+              onChange={(e) => rename(e.currentTarget.value)}
+            />
             <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
           </SimpleGrid>
           <TextInput label={t('apis.backend_url')} description={t('import.backend_help')} {...form.text('backend')} />
           <Picker of="apis" label={t('apis.succeeds')} description={t('apis.succeeds_help')} {...form.pick('succeeds')} />
+          {admin && (
+            <Picker
+              of="users"
+              label={t('apps.owner')}
+              description={t('import.owner_help')}
+              known={/^(client|group) /.test(form.values.owner) ? form.values.owner : undefined}
+              {...form.pick('owner')}
+            />
+          )}
           <TagsInput label={t('apis.audience')} placeholder="https://api.example.com/orders" {...form.pick('audience')} />
           <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />
           <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />
@@ -115,7 +148,7 @@ export const APIImport = () => {
             <Failure error={save.error} />
             {seen.report.result !== 'unchanged' && (
               <Group>
-                <Button {...save.button(seen.body)}>{t('import.confirm')}</Button>
+                <Button {...save.button()}>{t('import.confirm')}</Button>
               </Group>
             )}
             {seen.report.changes.length > 0 && (

@@ -73,7 +73,7 @@ export const OperationFields = <T extends { operations: Row[] }>({ name, form, h
   const [search, setSearch] = useState('')
   const [edited, setEdited] = useState<number>() // it stays visible while its path changes
   const rows = v.operations.map((r, i) => ({ r, i }))
-  const found = rows.filter(({ r }) => r.path.includes(search)).slice(0, mostShown)
+  const found = rows.filter(({ r }) => r.path.toLowerCase().includes(search.toLowerCase())).slice(0, mostShown)
   const shown = rows.filter((row) => row.i === edited || found.includes(row))
   const scopes = [...new Set(shown.flatMap(({ r }) => (r.public || r.closed ? [] : setsOf(r.scopes).flat())))]
   const [added, setAdded] = useState<number>() // the operation that gets the focus

@@ -9,10 +9,10 @@ import { Failure } from '../parts/failure'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Page, Section } from '../parts/parts'
+import { Page, Section, Small } from '../parts/parts'
 import { kinds, type Of } from '../parts/references'
 import { useRights } from '../parts/session'
-import { moment, useText } from '../text/text'
+import { moment, useText, type Text } from '../text/text'
 
 const homes = {
   application: { of: 'applications', record: '/devportal/v1/applications/{id}' },
@@ -45,6 +45,21 @@ const Bin = () => {
 }
 export default Bin
 
+/** secondOf is exact to the second, since that may be all that tells two entries of one record apart. */
+const secondOf = (t: Text, seconds: number) =>
+  new Date(seconds * 1000).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })
+
+const Name = ({ of: e }: { of: BinEntry }) => {
+  const t = useText()
+  const details = [e.id !== e.name && e.id, e.owner_name, e.created_at && t('bin.created', { time: secondOf(t, e.created_at) })]
+  return (
+    <>
+      {e.name}
+      <Small>{details.filter(Boolean).join(' · ')}</Small>
+    </>
+  )
+}
+
 const Entries = ({ kind }: { kind?: BinKind }) => {
   const t = useText()
   return (
@@ -55,9 +70,9 @@ const Entries = ({ kind }: { kind?: BinKind }) => {
       rowKey={(e) => e.entry}
       empty={t('bin.empty')}
       columns={[
-        { head: t('common.name'), cell: (e) => e.name },
+        { head: t('common.name'), cell: (e) => <Name of={e} /> },
         { head: t('bin.kind'), cell: (e) => t(`bin.kind.${e.kind}`) },
-        { head: t('bin.deleted_at'), cell: (e) => moment(t, e.deleted_at) },
+        { head: t('bin.deleted_at'), cell: (e) => secondOf(t, e.deleted_at) },
         { head: t('bin.deleted_by'), cell: (e) => e.deleted_by },
         { head: t('bin.kept_until'), cell: (e) => (e.expires_at ? moment(t, e.expires_at) : t('bin.until_purged')) },
         { cell: (e) => <Actions entry={e} /> },
@@ -94,7 +109,7 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
           title={entry.name}
           text={
             <>
-              {help}
+              {t('bin.which', { time: secondOf(t, entry.deleted_at), name: entry.deleted_by })} {help}
               <AccessPreview of={['purge', entry.entry]} ask={() => tryCall('delete', bin, { path: { id: entry.entry } })} />
             </>
           }

@@ -1,6 +1,7 @@
 import { Alert, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
-import { Problem, saveLarge, send, stamp } from '../api/client'
+import { call, Problem, saveLarge, send, stamp } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { Danger } from '../parts/dialog'
@@ -14,7 +15,19 @@ import type { Told } from './cluster-live'
 type Backup = Told['backups'][number]
 type Restored = components['schemas']['Restored']
 
-/** LastBackup counts the stored backups, and the downloads that the nodes still remember. */
+const snapshotPath = '/admin/v1/cluster/snapshot'
+const mostPages = 5 // of the audit log, which the server searches in parts
+
+/** findDownloads returns when the latest downloads began, in seconds. Only the audit log still knows that after a restart. */
+const findDownloads = async (since: number, signal: AbortSignal) => {
+  const query = { action: 'GET', kind: snapshotPath, since: String(since), limit: 10 }
+  let page = await call('get', '/admin/v1/audit', { query, signal })
+  for (let read = 1; !page.items.length && page.next_cursor && read < mostPages; read++)
+    page = await call('get', '/admin/v1/audit', { query: { ...query, cursor: page.next_cursor }, signal })
+  return page.items.map((row) => Math.floor(row.time))
+}
+
+/** LastBackup counts the stored backups, and the downloads that are not known to have failed. */
 export const LastBackup = ({ stored = 0, all }: { stored?: number; all: Backup[] }) => {
   const t = useText()
   const [now, setNow] = useState(Date.now)
@@ -23,10 +36,20 @@ export const LastBackup = ({ stored = 0, all }: { stored?: number; all: Backup[]
     return () => clearInterval(timer)
   }, [])
 
-  const at = Math.max(stored, ...all.filter((b) => b.kind === 'save' && b.state === 'done').map((b) => b.began_at))
+  const logged = useQuery({ queryKey: ['downloads', stored], staleTime: 60_000, queryFn: ({ signal }) => findDownloads(stored, signal) })
+  const saves = all.filter((b) => b.kind === 'save')
+  const forgotten = (logged.data ?? []).filter((time) => !saves.some((b) => time >= b.began_at - 1 && time <= (b.ended_at ?? Infinity) + 1))
+  const at = Math.max(stored, ...forgotten, ...saves.filter((b) => b.state === 'done').map((b) => b.began_at))
+  if (!at && !logged.data) return <Figure name={t('cluster.backup_age')} value="–" />
   if (!at) return <Figure name={t('cluster.backup_age')} value={t('cluster.none')} tone="yellow" />
   const age = span(t, Math.max(1000, now - at * 1000))
-  return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, at)} />
+  return (
+    <Figure
+      name={t('cluster.backup_age')}
+      value={t('common.ago', { time: age })}
+      note={at > stored ? t('cluster.only_downloaded', { time: moment(t, at) }) : moment(t, at)}
+    />
+  )
 }
 
 type Change = NonNullable<Restored['changes']>[number]
@@ -80,7 +103,7 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
   const [file, setFile] = useState<File | null>(null)
   const [foreign, setForeign] = useState(false)
   const [replace, setReplace] = useState(false)
-  const download = useAct(() => saveLarge('/admin/v1/cluster/snapshot', `keyraft-${stamp()}.snapshot`), [])
+  const download = useAct(() => saveLarge(snapshotPath, `keyraft-${stamp()}.snapshot`), [])
   const upload = async (body: File, dryRun: boolean) => {
     const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&replace=${foreign && replace}&dry_run=${dryRun}`, {
       method: 'POST',

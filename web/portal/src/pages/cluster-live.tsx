@@ -3,6 +3,7 @@ import { useQueryClient } from '@tanstack/react-query'
 import { useContext, useEffect, useState } from 'react'
 import { watch } from '../api/client'
 import type { components } from '../api/schema'
+import { setUnlessHeld } from '../parts/hold'
 import { Section } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
 import { SessionContext } from '../parts/session'
@@ -21,7 +22,7 @@ export const useWatch = () => {
       (told, elsewhere) => {
         if (!told) return setSeen((was) => ({ ...was, from: 'nowhere' }))
         queries.setQueryData(['cluster', 'status'], told.status)
-        queries.setQueryData(['cluster', 'members'], { items: told.members })
+        setUnlessHeld(queries, ['cluster', 'members'], { items: told.members })
         // The clock of another node may be a little behind.
         setSeen((was) => ({
           figures: [...was.figures.filter((f) => f.time < told.time), told].slice(-120),

@@ -8,6 +8,7 @@ import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { Failure, useExplain } from '../parts/failure'
 import { useForm } from '../parts/form'
+import { bare } from '../parts/jwt'
 import { builtIn } from '../parts/mapping'
 import { Page, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
@@ -46,7 +47,7 @@ const Request = ({ asked }: { asked: URLSearchParams }) => {
   const key_manager = foreign.includes(v.kind) ? v.key_manager : ''
   const isAll = v.kind === 'all'
   const hasTarget = isAll || v.value.trim() !== ''
-  const target: Target = { [v.kind]: isAll || v.value.trim(), ...(key_manager && { key_manager }) }
+  const target: Target = { [v.kind]: isAll || (v.kind === 'token' ? bare(v.value) : v.value.trim()), ...(key_manager && { key_manager }) }
   const now = JSON.stringify(target)
   const [isFresh, setFresh] = useState(true) // later fields must not take the focus from the one that replaces them
   useEffect(() => setFresh(false), [])
@@ -65,15 +66,19 @@ const Request = ({ asked }: { asked: URLSearchParams }) => {
     remember(now)
     await revoke.run(target)
   }, [])
+  // A receipt below another target would seem to be about that target.
+  const told = now === last || !hasTarget ? revoke.told : undefined
+  // A check replaces the receipt before it, but knows nothing of the tokens that the revocation could not end.
+  const checked = check.data && { ...told, ...check.data, complete: check.data.complete && !told?.not_ended?.length }
   const checkButton = (
-    <Button variant="default" {...check.button()}>
+    <Button variant="default" disabled={revoke.running} {...check.button()}>
       {t('revoke.check')}
     </Button>
   )
   return (
     <Page title={t('revoke.title')} intro={t('revoke.intro')} actions={checkButton}>
       <Failure error={check.error} />
-      {check.data && <Receipt of={check.data} waiting={false} title={t('revoke.checked', { seq: check.data.seq })} />}
+      {checked && <Receipt of={checked} waiting={false} title={t('revoke.checked', { seq: checked.seq })} />}
       <Section>
         <Form of={form} act={submit}>
           <NativeSelect
@@ -104,8 +109,7 @@ const Request = ({ asked }: { asked: URLSearchParams }) => {
           <Submit error={revoke.error} loading={revoke.running} label={t('revoke.do')} />
         </Form>
       </Section>
-      {/* A receipt below another target would seem to be about that target. */}
-      {revoke.told && (now === last || !hasTarget) && <Receipt of={revoke.told} waiting={revoke.running} />}
+      {told && !checked && <Receipt of={told} waiting={revoke.running} />}
     </Page>
   )
 }

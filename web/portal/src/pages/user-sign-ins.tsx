@@ -22,8 +22,15 @@ const browserOf = (agent: string) => {
     : agent
 }
 
-const Credentials = ({ of: id, title, rows }: { of: string; title: string; rows: components['schemas']['Credential'][] }) => {
+type Credential = components['schemas']['Credential']
+
+const Credentials = ({ of: id, username, title, rows }: { of: string; username: string; title: string; rows: Credential[] }) => {
   const t = useText()
+  const effectOf = (c: Credential) => {
+    if (c.kind === 'recovery') return t('users.delete_codes', { username })
+    const isLast = !rows.some((other) => other !== c && other.kind !== 'recovery')
+    return `${t('users.delete_factor', { username })} ${t(isLast ? 'users.no_factor_left' : 'users.other_factors_stay')}`
+  }
   if (rows.length === 0) return null
   return (
     <Section title={title}>
@@ -38,8 +45,8 @@ const Credentials = ({ of: id, title, rows }: { of: string; title: string; rows:
               <Danger
                 subtle
                 label={t('common.delete')}
-                title={t(`users.factor.${c.kind}`)}
-                text={c.name ?? ''}
+                title={`${username} · ${c.name || t(`users.factor.${c.kind}`)}`}
+                text={effectOf(c)}
                 act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
                 changes={['users']}
               />
@@ -52,7 +59,7 @@ const Credentials = ({ of: id, title, rows }: { of: string; title: string; rows:
 }
 
 /** Grants lists the access that outlasts a user's sessions. */
-const Grants = ({ of: id }: { of: string }) => {
+const Grants = ({ of: id, username }: { of: string; username: string }) => {
   const t = useText()
   const grants = useGet(['users', id, 'grants'], '/admin/v1/users/{id}/grants', { path: { id }, query: { limit: 1000 } })
   if (!grants.error && !grants.data?.items.length) return null
@@ -72,7 +79,7 @@ const Grants = ({ of: id }: { of: string }) => {
                 subtle
                 label={t('app.sign_out')}
                 title={t('app.sign_out')}
-                text={`${g.client_id}, ${moment(t, g.created_at)}`}
+                text={t('users.end_grant', { username, client: g.client_id, time: moment(t, g.created_at) })}
                 act={() => call('delete', '/admin/v1/users/{id}/grants/{grant}', { path: { id, grant: g.id } })}
                 changes={['users']}
               />
@@ -123,7 +130,7 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
                     subtle
                     label={t('app.sign_out')}
                     title={t('app.sign_out')}
-                    text={`${browserOf(s.user_agent ?? s.id)}, ${moment(t, s.created_at)}`}
+                    text={t('users.end_session', { username, browser: browserOf(s.user_agent ?? s.id), time: moment(t, s.created_at) })}
                     act={() => call('delete', '/admin/v1/users/{id}/sessions/{sid}', { path: { id, sid: s.id } })}
                     changes={['users']}
                   />
@@ -133,8 +140,8 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
           />
         )}
       </Section>
-      <Grants of={id} />
-      <Credentials of={id} title={t('users.credentials')} rows={credentials.filter((c) => c.kind !== 'external')} />
+      <Grants of={id} username={username} />
+      <Credentials of={id} username={username} title={t('users.credentials')} rows={credentials.filter((c) => c.kind !== 'external')} />
       <Links id={id} links={credentials.filter((c) => c.kind === 'external')} />
       {Boolean(consents.data?.items.length) && (
         <Section title={t('users.consents')}>
@@ -150,7 +157,7 @@ export const SignIns = ({ id, username }: { id: string; username: string }) => {
                     subtle
                     label={t('common.delete')}
                     title={c.client_id}
-                    text={c.scopes.join(' ')}
+                    text={t('users.end_consent', { username, client: c.client_id, scopes: c.scopes.join(', ') })}
                     act={() => call('delete', '/admin/v1/users/{id}/consents/{client}', { path: { id, client: c.client_id } })}
                     changes={['users']}
                   />

@@ -110,11 +110,11 @@ const labels = {
 } as const
 
 /** askToConfirm asks if the server has listed something that needs a yes. */
-export const askToConfirm = async (t: Texts, changes?: Changes) => {
+export const askToConfirm = async (t: Texts, changes?: Changes, isAgain = false) => {
   if (!changes?.needs_confirmation) return
   const reasons = [...new Set(changes.confirmations?.map((c) => c.reason))].filter((reason) => reason !== 'tokens_end').join()
   const label = t(Object.hasOwn(labels, reasons) ? labels[reasons as keyof typeof labels] : 'changes.save_anyway')
-  await ask({ title: t('confirm.title'), body: <AccessChanges of={changes} />, label })
+  await ask({ title: t(isAgain ? 'confirm.again' : 'confirm.title'), body: <AccessChanges of={changes} />, label })
 }
 
 /** optionsOf returns the query parameters that stand for that yes. */
@@ -122,6 +122,9 @@ export const optionsOf = (changes?: Changes): Record<string, true> =>
   Object.fromEntries((changes?.confirmations ?? []).flatMap((c) => (c.option ? [[c.option, true]] : [])))
 
 const fingerprintOf = (changes: Changes) => JSON.stringify([changes.confirmations, changes.loses, changes.gains])
+
+/** gistOf leaves out the counts of tokens and accounts, which a busy tenant changes all the time. */
+const gistOf = (changes: Changes) => JSON.stringify([changes.confirmations?.map((c) => [c.reason, c.name]), changes.loses, changes.gains])
 
 /** inDialogs holds the lists that open dialogs show, about which nobody needs to be asked again. */
 const inDialogs = new Set<string>()
@@ -184,9 +187,13 @@ export const WriteQuestion = () => {
       if (!triedWrites.some((form) => form.test(`${method} ${path}`)) || (o.query && 'dry_run' in o.query)) return {}
       if (shutsOut(method, o.body)) return {}
 
-      const changes = await tryCall(method as Args[0], path as Args[1], o)
-      if (!inDialogs.has(fingerprintOf(changes))) await askToConfirm(t, changes)
-      return optionsOf(changes)
+      // A question can stay open for long, and its yes counts only for what it has listed.
+      for (let agreed = ''; ;) {
+        const changes = await tryCall(method as Args[0], path as Args[1], o)
+        if (!changes.needs_confirmation || inDialogs.has(fingerprintOf(changes)) || gistOf(changes) === agreed) return optionsOf(changes)
+        await askToConfirm(t, changes, agreed !== '')
+        agreed = gistOf(changes)
+      }
     })
     return () => onWrite(undefined)
   })

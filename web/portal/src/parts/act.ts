@@ -1,14 +1,25 @@
 import { notifyManager, useMutation, useQueryClient, type QueryClient } from '@tanstack/react-query'
-import { useState } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { forgetWrites, isUnknown, Problem } from '../api/client'
 import type { Key } from '../text/en'
 import { closeDropdown, here, stay } from './focus'
+import { isHolding, lookForNews } from './hold'
 import { isSame } from './merge'
 import { announce } from './notice'
 import { changeWarnings } from './warnings'
 
 /** actions counts the actions under way, and knows which began last. */
 export const actions = { running: 0, latest: undefined as unknown }
+
+let tellStray: ((error: unknown) => void) | undefined
+/** onStrayFailure registers a callback for the error of a write that its page may be unable to show. */
+export const onStrayFailure = (tell: typeof tellStray) => void (tellStray = tell)
+
+/** isOvertaken reports whether somebody else's change can be the reason for an error. */
+export const isOvertaken = (error: unknown): error is Problem => error instanceof Problem && [404, 409, 410, 412].includes(error.status)
+
+/** isMerged reports whether the error is a Conflict, which its form shows and merges. */
+const isMerged = (error: unknown) => error instanceof Problem && error.status === 412 && error.code === 'conflict'
 
 /**
  * useAct runs an action, then refetches the queries named in `changes`. An action with changes is confirmed to the user
@@ -24,12 +35,7 @@ export const useAct = <A = void, R = unknown>(
   const [underWay] = useState(() => new Set<string>())
   const mutation = useMutation({
     mutationFn: act,
-    onError: (error) => {
-      closeDropdown()
-      // New data could take a dialog away, with its message and the chance to repeat. There, reset loads it.
-      const isShownNow = isUnknown(error) && !document.querySelector('[role=dialog] form')
-      if (isShownNow || (error instanceof Problem && error.status === 412)) void refetch(client, changes)
-    },
+    onError: closeDropdown,
     onSuccess: async (result, argument) => {
       if (actions.latest === underWay) forgetWrites()
       if (said) announce(said)
@@ -38,6 +44,25 @@ export const useAct = <A = void, R = unknown>(
       changeWarnings.follow()
     },
   })
+
+  const isMounted = useRef(false)
+  useEffect(() => {
+    isMounted.current = true
+    return () => void (isMounted.current = false)
+  }, [])
+
+  /** followFailure shows what is true now. That can take the place for the error away, unless a dialog holds the page. */
+  const followFailure = async (error: unknown) => {
+    const isStale = isUnknown(error) || (error instanceof Problem && error.status === 412)
+    if (isMounted.current && isHolding()) {
+      if (isOvertaken(error) && !isMerged(error)) await lookForNews(client)
+      return
+    }
+
+    if (isStale) await refetch(client, changes)
+    const mayBeHidden = isMounted.current ? isStale && !isMerged(error) : true
+    if (error && changes.length > 0 && mayBeHidden) tellStray?.(error)
+  }
 
   /** run rejects with null, as for a cancelled question, if the same action is still under way. */
   const run = async (argument: A) => {
@@ -52,6 +77,9 @@ export const useAct = <A = void, R = unknown>(
     const at = here()
     try {
       return await mutation.mutateAsync(argument)
+    } catch (error) {
+      void followFailure(error)
+      throw error
     } finally {
       underWay.delete(name)
       actions.running--
@@ -60,7 +88,7 @@ export const useAct = <A = void, R = unknown>(
   }
   const reset = () => {
     if (actions.latest === underWay) forgetWrites()
-    if (isUnknown(mutation.error)) void refetch(client, changes)
+    if (isUnknown(mutation.error) || isMerged(mutation.error)) void refetch(client, changes)
     mutation.reset()
   }
   const mutate = (argument: A) => void run(argument).catch(() => {})

@@ -16,17 +16,17 @@ import { nameOf, Requester, Review, shorten } from './review'
 import { useRights } from './session'
 import { SubscriptionActions } from './subscription-actions'
 import { NewSubscription } from './subscription-new'
-import { isWaiting, useStateColumns, type Subscription } from './subscriptions'
+import { isWaiting, titleOf, useStateColumns, type Subscription } from './subscriptions'
 import { useWaiting } from './waiting'
 
-/** listDecided returns the next page that has a subscription which waits for nobody. */
+/** listDecided returns the next page that has a subscription which is more than a request. An active one may ask for more. */
 const listDecided = async (api: string | undefined, page: Asked, signal: AbortSignal) => {
   for (let cursor = page.cursor; ;) {
     const found = await call('get', '/admin/v1/subscriptions', {
       query: { ...page, cursor, api, limit: api ? fewRows : undefined },
       signal,
     })
-    const items = found.items.filter((s) => !isWaiting(s))
+    const items = found.items.filter((s) => s.state !== 'requested')
     if (items.length || !found.next_cursor) return { ...found, items }
     cursor = found.next_cursor
   }
@@ -38,7 +38,7 @@ export const Decisions = ({ api }: { api?: string }) => {
   const waiting = useWaiting(api)
   const [adding, setAdding] = useState(false)
   const [receipt, setReceipt] = useState<components['schemas']['Revocation']>()
-  const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Ref of="apis" value={s.api} /> }
+  const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Ref of="apis" value={s.api} name={titleOf(s)} /> }
   const columns: Column<Subscription>[] = [
     { head: t('subs.subscriber'), cell: (s) => <Subscriber of={s} /> },
     {
@@ -64,14 +64,17 @@ export const Decisions = ({ api }: { api?: string }) => {
         </span>
       ),
     },
-    { cell: (s) => (isWaiting(s) ? <Review of={s} report={setReceipt} /> : <SubscriptionActions of={s} report={setReceipt} />) },
   ]
   return (
     <>
       <Failure error={waiting.error} />
       {waiting.data && waiting.data.length > 0 && (
         <Section title={t('subs.waiting')}>
-          <Rows rows={waiting.data.toSorted((a, b) => a.updated_at - b.updated_at)} rowKey={(s) => s.id} columns={columns} />
+          <Rows
+            rows={waiting.data.toSorted((a, b) => a.updated_at - b.updated_at)}
+            rowKey={(s) => s.id}
+            columns={[...columns, { cell: (s) => <Review of={s} report={setReceipt} /> }]}
+          />
         </Section>
       )}
       <Section
@@ -88,7 +91,10 @@ export const Decisions = ({ api }: { api?: string }) => {
           search={t('common.search_names')}
           rowKey={(s) => s.id}
           empty={t('subs.empty')}
-          columns={columns.toSpliced(-2, 0, { head: t('report.granted_by'), cell: (s) => <Grant of={s} /> })}
+          columns={[
+            ...columns.toSpliced(-1, 0, { head: t('report.granted_by'), cell: (s) => <Grant of={s} /> }),
+            { cell: (s) => <SubscriptionActions of={s} report={setReceipt} /> },
+          ]}
         />
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}

@@ -16,7 +16,7 @@ import { localTime, secondsOf } from './time'
 
 type Retiring = { deprecated?: boolean; sunset_at?: number }
 
-const hasEnded = (of: Retiring) => of.sunset_at !== undefined && of.sunset_at * 1000 <= Date.now()
+export const hasEnded = (of: Retiring) => of.sunset_at !== undefined && of.sunset_at * 1000 <= Date.now()
 
 /** DeprecatedBadge marks an API that is being retired. */
 export const DeprecatedBadge = ({ of }: { of: Retiring }) => {

@@ -5,18 +5,32 @@ import { useText } from '../text/text'
 import { sure, useAct, type Sure } from './act'
 import { useReturn } from './focus'
 import { mayDiscard } from './guards'
+import { useHold } from './hold'
+import { Meanwhile } from './meanwhile'
 import { WriteButton } from './offer'
 import { Copyable } from './parts'
 import { Form, Submit } from './submit'
 import { changeWarnings, DialogWarnings } from './warnings'
 
-type DialogProps = { title: string; opened: boolean; onClose: () => void; size?: string; children: ReactNode }
+type DialogProps = {
+  title: string
+  opened: boolean
+  onClose: () => void
+  size?: string
+  /** its content says what has happened to its row meanwhile, better than `Meanwhile` can */
+  tellsNews?: boolean
+  children: ReactNode
+}
 
-/** Dialog shows a modal window. Closing it asks before it drops input or a secret, and is refused while a write of its form is under way. */
-export const Dialog = ({ title, opened, onClose, size = 'lg', children }: DialogProps) => {
+/**
+ * Dialog shows a modal window, behind which the page holds still. Closing it asks before it drops input or a secret, and is
+ * refused while a write of its form is under way.
+ */
+export const Dialog = ({ title, opened, onClose, size = 'lg', tellsNews, children }: DialogProps) => {
   const t = useText()
   const content = useRef<HTMLDivElement>(null)
   useReturn(opened)
+  useHold(opened)
   useEffect(() => {
     if (opened) changeWarnings.clear()
   }, [opened])
@@ -37,6 +51,7 @@ export const Dialog = ({ title, opened, onClose, size = 'lg', children }: Dialog
       closeButtonProps={{ 'aria-label': t('common.close') }}
     >
       <Stack ref={content} inert={!opened}>
+        {!tellsNews && <Meanwhile />}
         {children}
         <DialogWarnings />
       </Stack>

@@ -7,6 +7,7 @@ import { useAct } from './act'
 import { Danger, Dialog } from './dialog'
 import { useForm } from './form'
 import { Rows } from './listing'
+import { useNewest } from './meanwhile'
 import { WriteButton } from './offer'
 import { Empty, Hint, Section } from './parts'
 import { Picker } from './picker'
@@ -81,7 +82,8 @@ const NewHop = ({ client, done }: { client: Client; done: () => void }) => {
   const form = useForm({ from: '', to: '', from_api: '', to_api: '' })
   const v = form.values
   const hop = { from: v.from.trim(), to: v.to.trim(), from_api: v.from_api.trim() || undefined, to_api: v.to_api.trim() || undefined }
-  const create = useAct(() => saveHops(client, [...(client.hops ?? []), hop]), lists, done)
+  const newest = useNewest(client)
+  const create = useAct(() => saveHops(newest, [...(newest.hops ?? []), hop]), lists, done)
   return (
     <Form of={form} act={create}>
       <Picker of="scopes" label={t('hops.from')} description={t('hops.from_help')} required data-autofocus {...form.pick('from')} />

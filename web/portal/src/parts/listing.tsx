@@ -6,6 +6,7 @@ import { useSearch } from 'wouter'
 import { useText } from '../text/text'
 import { Failure } from './failure'
 import { Lens } from './icons'
+import { InRow } from './meanwhile'
 import { Empty, Loading } from './parts'
 import { RowWarnings } from './warnings'
 
@@ -129,7 +130,7 @@ export const Rows = <T,>({ columns: given, rows, rowKey }: { columns: Column<T>[
               {columns.map((c, i) => (
                 <Table.Td key={i} role="cell" data-head={c.head.startsWith('!') ? undefined : c.head} data-end={c.end || undefined}>
                   <div>
-                    {c.cell(row)}
+                    <InRow value={{ row, rowKey }}>{c.cell(row)}</InRow>
                     {i === 0 && <RowWarnings row={row} />}
                   </div>
                 </Table.Td>

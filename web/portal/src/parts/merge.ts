@@ -31,7 +31,7 @@ const renamer = (base: unknown[], mine: unknown[]) => {
   return (row: unknown) => (isObject(row) ? { ...row, ...renamed.get(nameOf(row)) } : row)
 }
 
-/** mergeRows makes one row of each that both have edited. Of the others, the list loses and gains those of both. */
+/** mergeRows makes one row of each that both have edited. The list loses and gains those of both, also a row that I have edited. */
 const mergeRows = (stored: unknown[], mine: unknown[], changed: unknown[]) => {
   const [base, theirs] = [stored, changed].map((list) => list.map(renamer(stored, mine)))
   const named = [base, mine, theirs].map((list) => Map.groupBy(list, nameOf))
@@ -39,10 +39,16 @@ const mergeRows = (stored: unknown[], mine: unknown[], changed: unknown[]) => {
     const found = named.map((rows) => rows.get(nameOf(row)) ?? [])
     return found.every((rows) => rows.length === 1) ? (found.flat() as [unknown, unknown, unknown]) : undefined
   }
-  const own = mine.map((row) => {
-    const versions = versionsOf(row)
-    return versions ? merge(...versions) : row
-  })
+  const isRemoved = (row: unknown) => {
+    const [before, ofMine, ofTheirs] = named.map((rows) => rows.get(nameOf(row))?.length ?? 0)
+    return ofTheirs === 0 && ofMine <= before
+  }
+  const own = mine
+    .filter((row) => !isRemoved(row))
+    .map((row) => {
+      const versions = versionsOf(row)
+      return versions ? merge(...versions) : row
+    })
 
   const list = without(own, without(base, theirs))
   for (const row of without(theirs, [...base, ...list])) if (!versionsOf(row)) list.splice(theirs.indexOf(row), 0, row)

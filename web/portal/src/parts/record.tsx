@@ -9,6 +9,7 @@ import { useAct, type Sure } from './act'
 import { Danger } from './dialog'
 import { Boundary, Failure } from './failure'
 import { Holders } from './holders'
+import { InRecord } from './meanwhile'
 import { WriteButton } from './offer'
 import { Loading, Page, Section, type Back } from './parts'
 import { kinds, managerName, type Of } from './references'
@@ -58,27 +59,29 @@ export const RecordPage = ({ notices, facts, children, tabs = [], ...head }: Pro
   const [visited, setVisited] = useState([current.id])
   if (!visited.includes(current.id)) setVisited([...visited, current.id])
   return (
-    <Page {...head}>
-      {notices}
-      {all.length > 1 && (
-        <nav className="tabs of-record" aria-label={t('tab.label')}>
-          {all.map((tab) => (
-            <Link key={tab.id} href={tab === summary ? at : `${at}?tab=${tab.id}`} aria-current={tab === current ? 'page' : undefined}>
-              {t(tab.label)}
-            </Link>
+    <InRecord value>
+      <Page {...head}>
+        {notices}
+        {all.length > 1 && (
+          <nav className="tabs of-record" aria-label={t('tab.label')}>
+            {all.map((tab) => (
+              <Link key={tab.id} href={tab === summary ? at : `${at}?tab=${tab.id}`} aria-current={tab === current ? 'page' : undefined}>
+                {t(tab.label)}
+              </Link>
+            ))}
+          </nav>
+        )}
+        {all
+          .filter((tab) => visited.includes(tab.id))
+          .map((tab) => (
+            <Activity key={tab.id} mode={tab === current ? 'visible' : 'hidden'}>
+              <Stack>
+                <Boundary>{tab.content}</Boundary>
+              </Stack>
+            </Activity>
           ))}
-        </nav>
-      )}
-      {all
-        .filter((tab) => visited.includes(tab.id))
-        .map((tab) => (
-          <Activity key={tab.id} mode={tab === current ? 'visible' : 'hidden'}>
-            <Stack>
-              <Boundary>{tab.content}</Boundary>
-            </Stack>
-          </Activity>
-        ))}
-    </Page>
+      </Page>
+    </InRecord>
   )
 }
 

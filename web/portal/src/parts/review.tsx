@@ -1,22 +1,24 @@
 import { Button, Group, NativeSelect, Text, Textarea } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
-import { useAct } from './act'
+import { isOvertaken, useAct } from './act'
 import { Dialog } from './dialog'
 import { Failure } from './failure'
 import { useForm } from './form'
 import { idOf } from './mapping'
+import { useIsOutdated } from './meanwhile'
 import { WriteButton } from './offer'
 import { Loading, Small } from './parts'
 import { PlanSelect } from './plans'
 import { Facts } from './record'
+import { isAnswered, Outcome } from './review-outcome'
 import { ScopeFields, scopesBody, scopesOfAPI, takesAway } from './scope-choice'
 import { Form, FormFailure } from './submit'
-import { scopesInTerms, subscriptionLists, type Subscription } from './subscriptions'
+import { scopesInTerms, subscriptionLists, titleOf, type Subscription } from './subscriptions'
 
 type Schemas = components['schemas']
 export type Report = (receipt?: Schemas['Revocation']) => void
@@ -71,33 +73,49 @@ export const Requester = ({ of: s }: { of: Subscription }) => {
   )
 }
 
-/** Review is the button that opens a request. A decision counts only for the version in the dialog, which changes only after a refusal. */
+/** Review is the button that opens a request. A decision counts only for the version that its dialog shows. */
 export const Review = ({ of, report }: { of: Subscription; report: Report }) => {
   const t = useText()
-  const [seen, setSeen] = useState<Subscription>()
-  const [outdated, setOutdated] = useState<number>()
-  if (seen && seen.generation === outdated && of.generation > outdated) setSeen(of)
+  const [opened, open] = useState<Subscription>()
   return (
     <>
-      <WriteButton size="xs" onClick={() => setSeen(of)}>
+      <WriteButton size="xs" onClick={() => open(of)}>
         {t('review.open')}
       </WriteButton>
-      {seen && (
-        <ReviewDialog of={seen} report={report} onClose={() => setSeen(undefined)} onOutdated={() => setOutdated(seen.generation)} />
-      )}
+      {opened && <ReviewDialog of={opened} report={report} onClose={() => open(undefined)} />}
     </>
   )
 }
 
-type Props = { of: Subscription; report: Report; onClose: () => void; onOutdated: () => void }
+const readUnlessGone = (id: string, signal: AbortSignal) =>
+  call('get', '/admin/v1/subscriptions/{id}', { path: { id }, signal }).then(
+    (s) => ({ ...s, warnings: undefined }),
+    (e) => (e instanceof Problem && e.status === 404 ? null : Promise.reject(e)),
+  )
 
-const ReviewDialog = (props: Props) => {
+type Props = { of: Subscription; report: Report; onClose: () => void }
+
+const ReviewDialog = ({ of, report, onClose }: Props) => {
   const t = useText()
-  const s = props.of
+  const [refusals, setRefusals] = useState(0)
+  const isOutdated = useIsOutdated(of, (s) => s.id)
+  const { data: now } = useQuery({
+    queryKey: ['review', of.id, refusals],
+    enabled: isOutdated || refusals > 0,
+    gcTime: 0,
+    refetchOnWindowFocus: false,
+    refetchOnReconnect: false,
+    placeholderData: keepPreviousData,
+    queryFn: ({ signal }) => readUnlessGone(of.id, signal),
+  })
+  const isOver = now !== undefined && (now === null || isAnswered(of, now))
+
+  // A request that its developer has changed replaces this one only after a refusal, so that it is never approved unseen.
+  const s = now && refusals > 0 && !isOver ? now : of
   const api = useAPIOf(s)
   const asked = [s.production_requested && t('apps.type.PRODUCTION'), ...(s.requested_scopes ?? [])].filter(Boolean).join(', ')
   return (
-    <Dialog opened title={t('review.title', { api: s.api })} onClose={props.onClose}>
+    <Dialog opened tellsNews title={t('review.title', { api: titleOf(s) })} onClose={onClose}>
       <Facts
         of={[
           [
@@ -117,7 +135,15 @@ const ReviewDialog = (props: Props) => {
           {s.message}
         </Text>
       )}
-      {api.data ? <Decide {...props} api={api.data} /> : api.isPending ? <Loading /> : <Failure error={api.error} />}
+      {isOver ? (
+        <Outcome api={of.api} now={now} isRefused={refusals > 0} onClose={onClose} />
+      ) : api.data ? (
+        <Decide of={s} api={api.data} report={report} onClose={onClose} onRefused={() => setRefusals(refusals + 1)} />
+      ) : api.isPending ? (
+        <Loading />
+      ) : (
+        <Failure error={api.error} />
+      )}
     </Dialog>
   )
 }
@@ -131,7 +157,7 @@ const refuseOtherScopes = async (seen: Subscription) => {
   await call('post', '/admin/v1/subscriptions/{id}/approve', { path, body, match: `"${now.generation}"` })
 }
 
-const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Schemas['API'] }) => {
+const Decide = ({ of: s, api, report, onClose, onRefused }: Props & { api: Schemas['API']; onRefused: () => void }) => {
   const t = useText()
   const [step, setStep] = useState<'approve' | 'decline' | 'block'>('approve')
   const asked = {
@@ -141,7 +167,8 @@ const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Sche
     scopes: [...scopesInTerms(s), ...(s.requested_scopes ?? [])],
     reason: '',
   }
-  const form = useForm(asked)
+  // Whoever has approved only the sandbox has left the request for production open. That must not pass by default.
+  const form = useForm({ ...asked, ...(api.sandbox && s.state === 'active' && s.production_requested && { key_type: '' }) })
   const v = form.values
   const hasScopes = scopesOfAPI(api).length > 0
   const request = { path: { id: s.id }, match: `"${s.generation}"` }
@@ -152,7 +179,7 @@ const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Sche
 
     const body = {
       state: 'active',
-      key_type: v.key_type,
+      key_type: v.key_type as Subscription['key_type'],
       ...(hasScopes && scopesBody(v)),
       ...(v.plan !== asked.plan && { plan: v.plan }),
     } as const
@@ -170,7 +197,7 @@ const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Sche
     onClose,
     'notice.done',
   )
-  const onError = (error: unknown) => error instanceof Problem && error.status === 412 && onOutdated()
+  const onError = (error: unknown) => isOvertaken(error) && onRefused()
   const go = (next: typeof step) => {
     form.setProblem(undefined)
     setStep(next)
@@ -183,7 +210,12 @@ const Decide = ({ of: s, api, report, onClose, onOutdated }: Props & { api: Sche
           {api.sandbox && asked.key_type === 'PRODUCTION' && (
             <NativeSelect
               label={t('subs.keys')}
-              data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
+              description={s.state === 'active' && s.production_requested && t('review.has_sandbox')}
+              required={!v.key_type}
+              data={[
+                ...(v.key_type ? [] : [{ value: '', label: t('review.choose') }]),
+                ...(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) })),
+              ]}
               {...form.text('key_type')}
             />
           )}

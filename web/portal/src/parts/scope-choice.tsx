@@ -4,7 +4,7 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { useAct } from './act'
-import { isSubscribable } from './catalogue'
+import { isSubscribable, useEntry } from './catalogue'
 import { Dialog } from './dialog'
 import { useEdit } from './form'
 import { OtherVersions } from './other-versions'
@@ -54,6 +54,12 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
   const t = useText()
   const choose = (scopes: string[]) => onChange({ which: 'some', scopes })
   const reading = readingScopes(api)
+  const assignedOnly = useEntry(api.name)
+    .data?.scopes.filter((scope) => scope.assigned_only)
+    .map((scope) => scope.name)
+  const wanted = reading.filter((name) => scopesInTerms(s).includes(name) || s.requested_scopes?.includes(name))
+  // Somebody who has asked only to write gets the usual scopes for reading.
+  const readOnly = wanted.length || !assignedOnly ? wanted : reading.filter((name) => !assignedOnly.includes(name))
   const choices = scopesOfAPI(api).map((name) => ({
     name,
     note: s.requested_scopes?.includes(name) ? t('subs.scope_requested') : undefined,
@@ -67,13 +73,14 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
         </Stack>
       </Radio.Group>
       {v.which === 'some' && <ScopeBoxes label={t('apis.scopes')} choices={choices} value={v.scopes} onChange={choose} error={error} />}
-      {reading.length > 0 && reading.length < choices.length && (
+      {v.which === 'some' && !v.scopes.length && api.subscription !== 'open' && (
+        <Text size="sm" role="note">
+          {t('subs.gives_no_scope')}
+        </Text>
+      )}
+      {readOnly.length > 0 && reading.length < choices.length && (
         <Group>
-          <Button
-            size="xs"
-            variant="default"
-            onClick={() => choose(reading.filter((name) => scopesInTerms(s).includes(name) || s.requested_scopes?.includes(name)))}
-          >
+          <Button size="xs" variant="default" onClick={() => choose(readOnly)}>
             {t('subs.read_only')}
           </Button>
         </Group>

@@ -2,10 +2,9 @@ import { Alert, Box, Button, Group, Stack, type ButtonProps } from '@mantine/cor
 import { createContext, use, useLayoutEffect, useRef, useState, type ReactNode, type SyntheticEvent } from 'react'
 import { useText } from '../text/text'
 import { sure } from './act'
+import { Differences } from './differences'
 import { Failure, useExplain } from './failure'
 import { Conflict, useForm } from './form'
-import { labelOf } from './labels'
-import { isObject, without } from './merge'
 import { useMayWrite } from './offer'
 
 type Act = { mutateAsync: (sure: never) => Promise<unknown>; reset: () => void; isPending: boolean; error: unknown }
@@ -101,30 +100,9 @@ export const Submit = ({ error, label, ...button }: { error?: unknown; label?: s
   )
 }
 
-const describe = (value: unknown): string => {
-  if (Array.isArray(value)) return value.map(describe).join('; ')
-  if (!isObject(value)) return String(value ?? '')
-  const members = Object.entries(value).filter(([, member]) => member)
-  return members.map(([name, member]) => (member === true ? name : `${name}: ${describe(member)}`)).join(', ')
-}
-
-/** Conflicts shows what a colleague has changed. Of a list, it shows only the items that differ. */
-const Conflicts = ({ of }: { of: Conflict }) => {
-  const t = useText()
-  const side = (value: unknown, other: unknown) => {
-    if (typeof value === 'boolean') return t(value ? 'common.yes' : 'common.no')
-    return describe(Array.isArray(value) && Array.isArray(other) ? without(value, other) : value) || '–'
-  }
-  return (
-    <Alert color="yellow" role="alert" className="conflicts">
-      {t('common.merged')}
-      <ul tabIndex={0}>
-        {of.changes.map(({ name, before, after }) => (
-          <li key={name}>
-            <b>{labelOf(t, name) ?? name.replaceAll('_', ' ')}:</b> <del>{side(before, after)}</del> → <ins>{side(after, before)}</ins>
-          </li>
-        ))}
-      </ul>
-    </Alert>
-  )
-}
+const Conflicts = ({ of }: { of: Conflict }) => (
+  <Alert color="yellow" role="alert" className="conflicts">
+    {useText()('common.merged')}
+    <Differences of={of.changes} />
+  </Alert>
+)

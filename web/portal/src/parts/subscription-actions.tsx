@@ -16,7 +16,7 @@ import { ask } from './question'
 import { block, nameOf, useAPIOf, withReceipt, type Report } from './review'
 import { ChooseScopes, scopesOfAPI } from './scope-choice'
 import { Form, Submit } from './submit'
-import { subscriptionLists, type Subscription } from './subscriptions'
+import { subscriptionLists, titleOf, type Subscription } from './subscriptions'
 
 type Decision = components['schemas']['SubscriptionDecision']
 
@@ -76,11 +76,11 @@ const Usage = ({ of: s, title, onClose }: { of: Subscription; title: string; onC
   )
 }
 
-/** SubscriptionActions changes a subscription that waits for nobody. */
+/** SubscriptionActions changes a subscription that has been decided. */
 export const SubscriptionActions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const t = useText()
   const path = { id: s.id }
-  const title = `${nameOf(s)} · ${s.api}`
+  const title = `${nameOf(s)} · ${titleOf(s)}`
   const menu = useId()
   const mayNarrow = s.state === 'active' && s.key_type === 'PRODUCTION'
   const api = useAPIOf(s).data

@@ -8,7 +8,7 @@ import { useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
 import { useAct } from './act'
 import { entryPage } from './catalogue'
-import { DeprecatedBadge } from './deprecation'
+import { DeprecatedBadge, hasEnded } from './deprecation'
 import { Danger } from './dialog'
 import { Failure } from './failure'
 import { Rows, type Column } from './listing'
@@ -35,6 +35,8 @@ export const scopesInTerms = (s: Subscription) => [...new Set([...s.scopes, ...(
 export const titleOf = (s: { api: string; api_title?: string }) => s.api_title ?? s.api
 
 export const stateColours = { requested: 'yellow', declined: 'gray', active: 'green', blocked: 'red' }
+
+const isRetired = (s: Subscription) => Boolean(s.api_deprecated) && hasEnded({ sunset_at: s.api_sunset_at })
 
 export const isWaiting = (s: Subscription) =>
   s.state === 'requested' || (s.state === 'active' && Boolean(s.production_requested ?? s.requested_scopes))
@@ -73,7 +75,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
           {s.api_disabled && s.state === 'active' ? (
             <Badge color="gray">{t('subs.api_disabled')}</Badge>
           ) : (
-            <Badge color={stateColours[s.state]}>{t(`subs.state.${s.state}`)}</Badge>
+            !(isRetired(s) && s.state === 'active') && <Badge color={stateColours[s.state]}>{t(`subs.state.${s.state}`)}</Badge>
           )}
           <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
           {s.effective_plan && s.state !== 'blocked' && (
@@ -128,7 +130,7 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
           {t('catalogue.get_key')}
         </WriteButton>
       )}
-      {s.state === 'declined' && (
+      {s.state === 'declined' && !s.api_deprecated && (
         <WriteButton size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
           {t('subs.ask_again')}
         </WriteButton>
@@ -148,7 +150,7 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
   const actions = (s: Subscription) =>
     s.state !== 'blocked' && (
       <Group gap={4} display="inline-flex" justify="flex-end">
-        {!s.api_disabled && offers(s)}
+        {!s.api_disabled && !isRetired(s) && offers(s)}
         <Danger
           subtle
           label={t('subs.leave')}

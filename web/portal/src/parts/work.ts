@@ -1,6 +1,7 @@
 import { skipToken, useQuery, useQueryClient, type QueryClient } from '@tanstack/react-query'
 import { forgetWrites } from '../api/client'
 import { refetch } from './act'
+import { isHolding, lookForNews } from './hold'
 import { announce } from './notice'
 
 type Work<T> = { running: boolean; told?: T; error?: unknown }
@@ -24,12 +25,13 @@ export const useWork = <A, T>(
     put({ running: true, told: undefined, error: undefined })
     try {
       await work(argument, (told) => put({ told }))
+      void refetch(queries, changes)
     } catch (error) {
       put({ error })
+      void (isHolding() ? lookForNews(queries) : refetch(queries, changes)) // a dialog shows the error, and must stay
       throw error
     } finally {
       put({ running: false })
-      void refetch(queries, changes)
     }
   }
   const begin = (argument: A) => {

@@ -5,6 +5,8 @@ export const bin = {
     'Ein gelöschter Eintrag bleibt hier 30 Tage. Er kommt deaktiviert zurück, damit Sie ihn prüfen können, bevor Sie ihn aktivieren.',
   'bin.link': 'Gelöschte Einträge zeigen',
   'bin.empty': 'Der Papierkorb ist leer.',
+  'bin.created': 'erstellt am {time}',
+  'bin.which': 'Diesen Eintrag hat {name} am {time} gelöscht.',
   'bin.kind': 'Art',
   'bin.kind.application': 'Anwendung',
   'bin.kind.client': 'Client',

@@ -33,6 +33,15 @@ export const identity = {
   'users.locked_until': 'Gesperrt bis',
   'users.is_locked': 'Falsche Passwörter haben dieses Konto bis {time} gesperrt. Bekannte Browser betrifft das nicht.',
   'users.unlocked': 'Das Konto ist entsperrt.',
+  'users.delete_factor':
+    '{username} kann sich damit nicht mehr anmelden und muss einen neuen Faktor selbst einrichten. Niemand wird abgemeldet.',
+  'users.no_factor_left': 'Es ist der letzte zweite Faktor, daher enden auch die Wiederherstellungscodes.',
+  'users.other_factors_stay': 'Die anderen zweiten Faktoren bleiben.',
+  'users.delete_codes': 'Die Wiederherstellungscodes von {username} gelten nicht mehr. Neue kann nur diese Person erzeugen.',
+  'users.end_session': 'Das beendet die Sitzung von {username}, die am {time} begann ({browser}).',
+  'users.end_grant': 'Das beendet den Zugriff, den {username} am {time} an {client} gegeben hat.',
+  'users.end_consent':
+    '{username} hat {client} erlaubt: {scopes}. Das beendet diese Zustimmung und die Tokens, die der Client für diese Person hat.',
   'users.consents': 'Erlaubte Anwendungen',
   'users.credentials': 'Zweite Faktoren',
   'users.reset': 'Link zum Zurücksetzen des Passworts erzeugen',

@@ -119,6 +119,11 @@ export const de: Record<Key, string> = {
     'Die Antwort des Servers kam nicht an. Ob dies ausgeführt wurde, ist daher unbekannt. Prüfen Sie den Eintrag, oder versuchen Sie es erneut.',
   'common.merged':
     'Nicht gespeichert, weil jemand anderes diesen Eintrag geändert hat. Das Formular enthält jetzt diese Änderungen und Ihre. Prüfen Sie es, und speichern Sie erneut.',
+  'meanwhile.changed': 'Inzwischen hat jemand anderes dies geändert:',
+  'meanwhile.left': 'Dies steht nicht mehr in der Liste. Es ist inzwischen abgelaufen, oder jemand anderes hat es entfernt oder geändert.',
+  'meanwhile.deleted': 'Inzwischen hat jemand anderes dies gelöscht.',
+  'meanwhile.not_done': 'Das wurde nicht ausgeführt',
+  'meanwhile.no_answer': 'Keine Antwort',
   'common.close_once': 'Das Secret lässt sich nicht noch einmal anzeigen. Trotzdem schließen?',
   'common.discard': 'Ungespeicherte Änderungen verwerfen?',
   'common.broken': 'Dieser Teil lässt sich nicht anzeigen. Laden Sie die Seite neu. ({error})',
@@ -484,6 +489,10 @@ export const de: Record<Key, string> = {
   'import.schemes_help': 'Zum Beispiel lässt api_key=orders:read ein Token mit diesem Scope zu, wo das Dokument api_key verlangt.',
   'import.backend_help': 'Dorthin sendet das Gateway Anfragen. Fehlt es hier, im Dokument und von früher, erhalten Aufrufe 404.',
   'import.overwrite': 'Auch ersetzen, was von Hand geändert wurde',
+  'import.owner_help':
+    'Nur nötig, wenn die API einem Entwickler gehört: Nennen Sie ihn, dann behält er sie. Mit einem anderen Namen wechselt sie den Besitzer.',
+  'import.outdated':
+    'Es wurde nichts importiert, weil sich die API seit der Vorschau geändert hat. Dies sind jetzt die Unterschiede. Prüfen Sie sie, und importieren Sie erneut.',
   'import.preview': 'Unterschiede anzeigen',
   'import.confirm': 'Importieren',
   'import.created': 'Diese API ist neu. Operationen: {count} (geschlossen: {closed}, öffentlich: {public})',
@@ -537,6 +546,7 @@ export const de: Record<Key, string> = {
   'apis.access_tokens_help': 'Ist das aus, brauchen Aufrufer einen API-Schlüssel.',
   'apis.draft_help': 'Diese Änderungen warten auf einen Administrator und gelten bis dahin nicht.',
   'apis.new_help': 'Die API lässt niemanden zu, bis ein Administrator sie bestätigt hat.',
+  'apis.withdraw_help': 'Diese Änderungen gehen verloren, und die API bleibt, wie sie gilt. Das lässt sich nicht rückgängig machen.',
   'apis.withdraw': 'Entwurf verwerfen',
   'apis.new_version': 'Neue Version',
   'apis.new_version_help': 'Sie bekommt die Einstellungen, Tarife, Operationen und Abonnenten von {name}. Dort ändert sich nichts.',
@@ -858,7 +868,8 @@ export const de: Record<Key, string> = {
   'cluster.lost': 'Dieser Knoten antwortet nicht. Die Seite geht von selbst weiter, wenn einer antwortet.',
   'cluster.told_by':
     'Der Knoten, von dem diese Seite kam, antwortet nicht; was Sie sehen, sagt {node}. Um etwas zu ändern, gehen Sie zu einem anderen:',
-  'cluster.quorum_lost': 'Kein Leader: Tokens gibt es noch für einen Augenblick, aber nichts lässt sich ändern.',
+  'cluster.quorum_lost':
+    'Kein Leader: Nichts lässt sich ändern, und niemand kann sich anmelden. Nach den ersten Sekunden gibt es auch keine Tokens mehr, außer im Notbetrieb.',
   'cluster.state.ready': 'bereit',
   'cluster.state.not_ready': 'nicht bereit',
   'cluster.state.unreachable': 'nicht erreichbar',
@@ -890,6 +901,7 @@ export const de: Record<Key, string> = {
   'cluster.leaked.tag': 'Alle Refresh-Tokens werden sofort abgelehnt, ihre Benutzer melden sich neu an.',
   'cluster.leaked.nonce': 'Frühere Nonces werden sofort abgelehnt. Clients bekommen von selbst neue.',
   'cluster.last_backup': 'Letzte abgelegte Sicherung: {time}, {size}, unter {place}',
+  'cluster.only_downloaded': 'Download vom {time}, nicht als gespeichert bestätigt',
   'cluster.no_backup': 'Es ist keine abgelegte Sicherung verzeichnet.',
   'cluster.spare': 'Verkraftet den Ausfall von',
   'cluster.spare_one': '{n} Knoten',

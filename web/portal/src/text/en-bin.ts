@@ -4,6 +4,8 @@ export const bin = {
   'bin.intro': 'A deleted record stays here for 30 days. It comes back disabled, so that you can check it before you enable it.',
   'bin.link': 'Show what was deleted',
   'bin.empty': 'The bin is empty.',
+  'bin.created': 'created {time}',
+  'bin.which': 'This is the entry that {name} deleted on {time}.',
   'bin.kind': 'Kind',
   'bin.kind.application': 'Application',
   'bin.kind.client': 'Client',

@@ -115,6 +115,11 @@ export const en = {
   'common.unknown': 'The server’s answer did not arrive, so this may or may not have been done. Check the record, or try again.',
   'common.merged':
     'Not saved, because somebody else changed this record. The form now holds their changes and yours. Review it, then save again.',
+  'meanwhile.changed': 'In the meantime, somebody else has changed this:',
+  'meanwhile.left': 'This is no longer in the list. In the meantime, it has ended, or somebody else has removed or changed it.',
+  'meanwhile.deleted': 'In the meantime, somebody else has deleted this.',
+  'meanwhile.not_done': 'This was not done',
+  'meanwhile.no_answer': 'No answer',
   'common.close_once': 'The secret can’t be shown again. Close anyway?',
   'common.discard': 'Discard your unsaved changes?',
   'common.broken': 'This part can’t be shown. Try reloading the page. ({error})',
@@ -475,6 +480,10 @@ export const en = {
   'import.schemes_help': 'For example, api_key=orders:read accepts a token with that scope where the document asks for api_key.',
   'import.backend_help': 'Where the gateway sends requests. Without one, here, in the document or from before, calls get 404.',
   'import.overwrite': 'Also replace what was changed by hand',
+  'import.owner_help':
+    'Needed only if the API belongs to a developer: name that developer, who keeps it. Any other name becomes its owner.',
+  'import.outdated':
+    'Nothing was imported, because the API has changed since the preview. These are the differences now. Review them, then import again.',
   'import.preview': 'Show the differences',
   'import.confirm': 'Import',
   'import.created': 'This API is new. Operations: {count} (closed: {closed}, public: {public})',
@@ -528,6 +537,7 @@ export const en = {
   'apis.access_tokens_help': 'If this is off, callers need an API key.',
   'apis.draft_help': 'These changes wait for an administrator, and are not in force until then.',
   'apis.new_help': 'The API admits nobody until an administrator has confirmed it.',
+  'apis.withdraw_help': 'These changes are lost, and the API stays as it is in force. This can’t be undone.',
   'apis.withdraw': 'Discard the draft',
   'apis.new_version': 'New version',
   'apis.new_version_help': 'It gets the settings, plans, operations and subscribers of {name}, which goes on as it is.',
@@ -841,7 +851,8 @@ export const en = {
   'cluster.restored': 'Restored: epoch {epoch}.',
   'cluster.lost': 'This node doesn’t respond. The page reconnects automatically.',
   'cluster.told_by': 'The node that served this page doesn’t respond. This data comes from {node}. To make changes, open another node:',
-  'cluster.quorum_lost': 'No leader: tokens are still issued for a moment, but nothing can be changed.',
+  'cluster.quorum_lost':
+    'No leader: nothing can be changed, and nobody can sign in. No tokens are issued after the first few seconds, except in outage mode.',
   'cluster.state.ready': 'ready',
   'cluster.state.not_ready': 'not ready',
   'cluster.state.unreachable': 'not reachable',
@@ -873,6 +884,7 @@ export const en = {
   'cluster.leaked.tag': 'All refresh tokens become invalid, so their users must sign in again.',
   'cluster.leaked.nonce': 'Existing nonces become invalid. Clients get a new nonce automatically.',
   'cluster.last_backup': 'Last stored backup: {time}, {size}, at {place}',
+  'cluster.only_downloaded': 'Download of {time}, not confirmed as stored',
   'cluster.no_backup': 'No stored backup is on record.',
   'cluster.spare': 'Can lose',
   'cluster.spare_one': '{n} voter',

@@ -1,0 +1,32 @@
+import { moment, useText } from '../text/text'
+import { labelOf } from './labels'
+import { isObject, without } from './merge'
+
+export type Difference = { name: string; before: unknown; after: unknown }
+
+const describe = (value: unknown): string => {
+  if (Array.isArray(value)) return value.map(describe).join('; ')
+  if (!isObject(value)) return String(value ?? '')
+  const members = Object.entries(value).filter(([, member]) => member)
+  return members.map(([name, member]) => (member === true ? name : `${name}: ${describe(member)}`)).join(', ')
+}
+
+/** Differences shows what a colleague has changed. Of a list, it shows only the items that differ. */
+export const Differences = ({ of }: { of: Difference[] }) => {
+  const t = useText()
+  const side = (name: string, value: unknown, other: unknown) => {
+    if (typeof (value ?? other) === 'boolean') return t(value ? 'common.yes' : 'common.no')
+    if (typeof value === 'number' && name.endsWith('_at')) return moment(t, value)
+    return describe(Array.isArray(value) && Array.isArray(other) ? without(value, other) : value) || '–'
+  }
+  return (
+    <ul tabIndex={0}>
+      {of.map(({ name, before, after }) => (
+        <li key={name}>
+          <b>{labelOf(t, name) ?? name.replaceAll('_', ' ')}:</b> <del>{side(name, before, after)}</del> →{' '}
+          <ins>{side(name, after, before)}</ins>
+        </li>
+      ))}
+    </ul>
+  )
+}
