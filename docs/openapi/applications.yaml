@@ -1068,6 +1068,7 @@ components:
         owner: {type: string, description: 'Of an application or an API. A user ID, or `client ` followed by a client ID'}
         owner_name: {$ref: '#/components/schemas/Application/properties/owner_name'}
         created_at: {type: integer, format: int64, description: When the record was created}
+        earlier: {type: boolean, description: Another record with this ID was deleted later}
         deleted_at: {type: integer, format: int64}
         deleted_by: {type: string, description: 'Such as `user ann`, `client deploy` or `token ID`. A user who is gone, or is of another tenant, appears as her ID'}
         expires_at: {type: integer, format: int64, description: When it is purged. Key managers and identity providers stay until somebody purges them}

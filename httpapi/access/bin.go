@@ -41,6 +41,8 @@ type BinLine struct {
 	DeletedAt int64  `json:"deleted_at"`
 	DeletedBy string `json:"deleted_by"`
 	ExpiresAt int64  `json:"expires_at,omitempty"`
+	// Earlier says that another record with this ID was deleted later.
+	Earlier bool `json:"earlier,omitempty"`
 	// Opens names the APIs that get requests for a deleted API once that has left the bin.
 	Opens []string `json:"opens,omitempty"`
 }
@@ -96,6 +98,12 @@ func (b Bin) List(ctx context.Context, cursors Cursors, query httpapi.Values, ki
 	routes := accesschange.NewHeldRoutes(b.View, b.Tenant)
 	for _, e := range found.Items {
 		line := b.lineOf(e)
+		last, err := b.View.BinEntry(b.Tenant, e.GetKind(), e.GetId())
+		if err != nil {
+			return Page[BinLine]{}, err
+		}
+		line.Earlier = last.GetGeneration() > e.GetGeneration()
+
 		if line.Opens, err = routes.ListOpenedBy(e); err != nil {
 			return Page[BinLine]{}, err
 		}

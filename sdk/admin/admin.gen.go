@@ -2587,6 +2587,9 @@ type DeletedRecord struct {
 	// DeletedBy Such as `user ann`, `client deploy` or `token ID`. A user who is gone, or is of another tenant, appears as her ID
 	DeletedBy string `json:"deleted_by"`
 
+	// Earlier Another record with this ID was deleted later
+	Earlier *bool `json:"earlier,omitzero"`
+
 	// Entry The ID of this entry, since the bin can hold several records with one ID
 	Entry string `json:"entry"`
 

@@ -68,6 +68,7 @@ test('requests', async (t) => {
     await api('PATCH', request, { state: 'blocked' })
     await ada.button('Delete', ada.dialog)
     await ada.dialog.locator('.meanwhile ins', { hasText: 'blocked' }).waitFor()
+    assert.ok(await ada.dialog.getByRole('button', { name: 'Delete' }).isDisabled())
     await ada.picture('overtaken-row')
     await ada.confirm('Cancel')
     await ada.row('App of maps').getByText('blocked', { exact: true }).waitFor()
@@ -85,7 +86,7 @@ test('requests', async (t) => {
     }
     await ada.window.route(`**${request}?dry_run=true`, remove, { times: 1 })
     await ada.button('Allow production')
-    await ada.window.getByRole('dialog', { name: 'This was not done' }).getByText('Somebody else has changed').waitFor()
+    await ada.window.getByRole('dialog', { name: 'This was not done' }).getByText('somebody else has changed').waitFor()
     await ada.picture('overtaken-button')
     await ada.confirm('Close')
   })
@@ -173,5 +174,6 @@ test('two entries of one client in the bin can be told apart', async (t) => {
     await ada.row(time).getByText(/^till · created /).first().waitFor()
   }
   assert.equal(entries.length, 2)
+  assert.equal(await ada.row('earlier entry').count(), 1)
   await ada.picture('overtaken-bin')
 })

@@ -1,4 +1,4 @@
-import { Group, Stack } from '@mantine/core'
+import { Badge, Group, Stack } from '@mantine/core'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import { AccessPreview, tryCall } from '../parts/access-changes'
@@ -54,7 +54,7 @@ const Name = ({ of: e }: { of: BinEntry }) => {
   const details = [e.id !== e.name && e.id, e.owner_name, e.created_at && t('bin.created', { time: secondOf(t, e.created_at) })]
   return (
     <>
-      {e.name}
+      {e.name} {e.earlier && <Badge color="gray">{t('bin.earlier')}</Badge>}
       <Small>{details.filter(Boolean).join(' · ')}</Small>
     </>
   )

@@ -1,6 +1,7 @@
 import { Alert, Button, Group, Modal, Stack, Text, TextInput } from '@mantine/core'
 import { useEffect, useRef, useState, type ReactNode } from 'react'
 import { useLocation } from 'wouter'
+import { Problem } from '../api/client'
 import { useText } from '../text/text'
 import { sure, useAct, type Sure } from './act'
 import { useReturn } from './focus'
@@ -135,6 +136,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
     },
     changes.length > 0 && (label === t('common.delete') ? 'common.deleted' : 'notice.done'),
   )
+  const isOutdated = run.error instanceof Problem && run.error.status === 412 // until the page behind it has caught up
   const cancel = () => {
     run.reset()
     close()
@@ -164,7 +166,11 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
               data-autofocus
             />
           )}
-          <Submit color="red" disabled={Boolean(word) && typed !== word} label={force && sure(run.error, true).force ? force : label}>
+          <Submit
+            color="red"
+            disabled={isOutdated || (Boolean(word) && typed !== word)}
+            label={force && sure(run.error, true).force ? force : label}
+          >
             <Button variant="default" disabled={run.isPending} onClick={cancel}>
               {t('common.cancel')}
             </Button>

@@ -1,8 +1,20 @@
+import type { Key } from '../text/en'
 import { moment, useText } from '../text/text'
 import { labelOf } from './labels'
 import { isObject, without } from './merge'
 
 export type Difference = { name: string; before: unknown; after: unknown }
+
+/** The labels of what many records have. A dialog has no field for them. */
+const common: Partial<Record<string, Key>> = {
+  state: 'common.status',
+  status: 'common.status',
+  enabled: 'common.enabled',
+  name: 'common.name',
+  description: 'common.description',
+  key_type: 'subs.keys',
+  plan: 'plans.plan',
+}
 
 const describe = (value: unknown): string => {
   if (Array.isArray(value)) return value.map(describe).join('; ')
@@ -23,8 +35,8 @@ export const Differences = ({ of }: { of: Difference[] }) => {
     <ul tabIndex={0}>
       {of.map(({ name, before, after }) => (
         <li key={name}>
-          <b>{labelOf(t, name) ?? name.replaceAll('_', ' ')}:</b> <del>{side(name, before, after)}</del> →{' '}
-          <ins>{side(name, after, before)}</ins>
+          <b>{labelOf(t, name) ?? (common[name] ? t(common[name]) : name.replaceAll('_', ' '))}:</b> <del>{side(name, before, after)}</del>{' '}
+          → <ins>{side(name, after, before)}</ins>
         </li>
       ))}
     </ul>

@@ -7,6 +7,7 @@ export const bin = {
   'bin.empty': 'Der Papierkorb ist leer.',
   'bin.created': 'erstellt am {time}',
   'bin.which': 'Diesen Eintrag hat {name} am {time} gelöscht.',
+  'bin.earlier': 'früherer Eintrag',
   'bin.kind': 'Art',
   'bin.kind.application': 'Anwendung',
   'bin.kind.client': 'Client',

@@ -114,7 +114,8 @@ export const de: Record<Key, string> = {
   'common.once': 'Das wird nur dieses eine Mal gezeigt. Bewahren Sie es sicher auf.',
   'common.request': 'Anfrage {id}',
   'common.unreachable': 'Der Server ist nicht erreichbar. Ihre Änderungen sind nicht verloren; versuchen Sie es gleich noch einmal.',
-  'common.changed': 'Jemand anderes hat diesen Eintrag inzwischen geändert. Prüfen Sie ihn, und versuchen Sie es erneut.',
+  'common.changed':
+    'Nicht ausgeführt, weil jemand anderes diesen Eintrag inzwischen geändert hat. Prüfen Sie ihn, und versuchen Sie es erneut.',
   'common.unknown':
     'Die Antwort des Servers kam nicht an. Ob dies ausgeführt wurde, ist daher unbekannt. Prüfen Sie den Eintrag, oder versuchen Sie es erneut.',
   'common.merged':

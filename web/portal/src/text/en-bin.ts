@@ -6,6 +6,7 @@ export const bin = {
   'bin.empty': 'The bin is empty.',
   'bin.created': 'created {time}',
   'bin.which': 'This is the entry that {name} deleted on {time}.',
+  'bin.earlier': 'earlier entry',
   'bin.kind': 'Kind',
   'bin.kind.application': 'Application',
   'bin.kind.client': 'Client',

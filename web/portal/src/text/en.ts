@@ -111,7 +111,7 @@ export const en = {
   'common.once': 'This value is shown only once. Store it in a safe place.',
   'common.request': 'Request {id}',
   'common.unreachable': 'The server can’t be reached. Your changes are not lost; try again in a moment.',
-  'common.changed': 'Somebody else has changed this record in the meantime. Review it, then try again.',
+  'common.changed': 'Not done, because somebody else has changed this record in the meantime. Review it, then try again.',
   'common.unknown': 'The server’s answer did not arrive, so this may or may not have been done. Check the record, or try again.',
   'common.merged':
     'Not saved, because somebody else changed this record. The form now holds their changes and yours. Review it, then save again.',
