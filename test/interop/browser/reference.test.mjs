@@ -197,7 +197,7 @@ test('the page of an API', async (t) => {
   }))
 
   await t.test('a file is sent as a part, and as the body', async () => {
-    const parts = [['photo', content, name, 'image/png'], ['note', '@a.txt;"x"'], ['tags', 'a'], ['tags', 'b'], ['meta', '{"n":1234567890123456789,"s":"a\\"b"}', 'blob', 'application/json']]
+    const parts = [['photo', content, name, 'image/png'], ['note', '@a.txt;"x"'], ['tags', 'a'], ['tags', 'b'], ['meta', '{"n":1234567890123456789,"s":"a\\"b"}']]
     await assertSent('birds', 'POST /upload', { url: '/upload', parts }, { upload: 'photo' })
     await assertSent('birds', 'POST /bytes', { url: '/bytes', type: 'application/octet-stream', body: content }, { upload: 'Body .*' })
   })

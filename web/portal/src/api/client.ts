@@ -348,10 +348,15 @@ export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) 
 /** save downloads an API response as a file. */
 export const save = async (path: string, name: string) => {
   const answer = await send(path, { headers: { Accept: '*/*' } })
-  const url = URL.createObjectURL(await answer.blob())
+  saveBlob(await answer.blob(), name)
+  return answer.headers
+}
+
+/** saveBlob hands content to the browser as a download. */
+export const saveBlob = (content: Blob, name: string) => {
+  const url = URL.createObjectURL(content)
   Object.assign(document.createElement('a'), { href: url, download: name }).click()
   URL.revokeObjectURL(url)
-  return answer.headers
 }
 
 /**

@@ -8,7 +8,8 @@ import { Failure } from '../parts/failure'
 import { builtIn } from '../parts/mapping'
 import { nameOf, type Operation } from '../parts/openapi'
 import { Copyable, Section } from '../parts/parts'
-import { anyPath, firstToTry, metSet, requestFor, setsOf } from '../parts/request'
+import { anyPath, firstToTry, methodOf, metSet, requestFor, setsOf } from '../parts/request'
+import { inputsOf } from '../parts/serialize'
 import { useRights } from '../parts/session'
 import { examplesFor, quote } from '../parts/snippets'
 import { useText } from '../text/text'
@@ -56,6 +57,7 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
   const keys = useOwnKeys(api)
   const [chosenKey, chooseKey] = useState<string>()
   const [chosenOperation, chooseOperation] = useState<string>()
+  const [chosenType, chooseType] = useState<string>()
   if (keys.isPending) return null
   const all = (keys.data ?? []).flatMap((of) =>
     of.keys.map((key) => ({ ...of, key, manager: of.managers.find((m) => m.name === key.key_manager) })),
@@ -105,7 +107,9 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
     api.context ?? '',
     o,
     `${quote(`${header}: ${/^authorization$/i.test(header) ? 'Bearer ' : ''}`)}"\${${variable}:?}"`,
+    chosenType,
   )
+  const { types, type } = inputsOf(o, methodOf(o), chosenType)
   const variables = [...new Set([...(token?.variables ?? (o.public ? [] : [variable])), ...request.variables])]
   const start = token?.snippets[0].code
   // A snippet in braces reads input, and would take a pasted line after them for it.
@@ -133,6 +137,9 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
               value={nameOf(o)}
               onChange={(e) => chooseOperation(e.currentTarget.value)}
             />
+          )}
+          {types.length > 1 && (
+            <NativeSelect label={t('try.media_type')} data={types} value={type} onChange={(e) => chooseType(e.currentTarget.value)} />
           )}
         </SimpleGrid>
         {found && !metSet(o, has) && <Text size="sm">{t('catalogue.lacks_scope', { scopes: setsOf(o)[0].join(' ') })}</Text>}

@@ -1,9 +1,11 @@
 import { Code, Title } from '@mantine/core'
 import { use } from 'react'
+import { requestBodyOf } from '../parts/body'
 import { textOf } from '../parts/json'
 import { afterTitle, headline, OutsideLink } from '../parts/markdown'
+import { isJSON, isXML } from '../parts/media'
 import { operationsIn } from '../parts/openapi'
-import { parametersOf, requestBodyOf } from '../parts/parameters'
+import { parametersOf } from '../parts/parameters'
 import { sampleText } from '../parts/samples'
 import { follow, listOf, membersOf, partOf, stringOf, type Part } from '../parts/schema'
 import { useText, type Text } from '../text/text'
@@ -18,7 +20,9 @@ const Media = ({ type, of: { schema, example, examples }, side }: { type: string
   const t = useText()
   const document = use(Shown)
   const named = membersOf(examples).map(([name, one]): Part => ({ summary: name, ...follow(document, one) }))
-  const only = named.length ? '' : (example ?? (/json|xml|\*/.test(type) ? sampleText(document, schema, type, side) : ''))
+  const only = named.length
+    ? ''
+    : (example ?? (isJSON(type) || isXML(type) || type === '*/*' ? sampleText(document, schema, type, side) : ''))
   return (
     <>
       {schema !== undefined && <Field schema={schema} open />}

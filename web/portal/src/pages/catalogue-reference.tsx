@@ -1,6 +1,8 @@
-import { Badge, Button, Code, Group, Paper, Stack, TextInput, Title } from '@mantine/core'
-import { useMemo, useRef, useState } from 'react'
-import { alternativesOf } from '../parts/catalogue'
+import { Alert, Badge, Button, Code, CopyButton, Group, Paper, Stack, TextInput, Title } from '@mantine/core'
+import { useEffect, useMemo, useRef, useState } from 'react'
+import { useLocation } from 'wouter'
+import { base } from '../api/client'
+import { alternativesOf, entryPage } from '../parts/catalogue'
 import { Boundary } from '../parts/failure'
 import { headline, titleOf } from '../parts/markdown'
 import { nameOf, operationsIn, type Operation } from '../parts/openapi'
@@ -33,16 +35,37 @@ const entriesOf = (t: Text, document: Part, operations: Operation[]) => {
   ]
 }
 
-type Props = { document: Part; operations: Operation[]; tried?: string; onTry?: (operation: string) => void }
+/** operationPage returns the path of an API's page with one operation open. */
+export const operationPage = (api: string, operation: string) => `${entryPage(api)}&${new URLSearchParams({ operation })}`
+
+type Props = {
+  api: string
+  document: Part
+  operations: Operation[]
+  /** the operation in the page's address, by its method and path or by its operationId */
+  chosen: string | null
+  onTry?: (operation: string) => void
+}
 
 /** Reference lists an API's operations, and shows one of them. React builds every element, so no text of the document becomes HTML. */
-export const Reference = ({ document, operations, tried, onTry }: Props) => {
+export const Reference = ({ api, document, operations, chosen, onTry }: Props) => {
   const t = useText()
-  const [chosen, choose] = useState(tried)
+  const [, go] = useLocation()
   const [typed, setTyped] = useState('')
   const article = useRef<HTMLDivElement>(null)
   const entries = useMemo(() => entriesOf(t, document, operations), [t, document, operations])
-  const current = entries.find((one) => one.id === chosen) ?? entries.at(0)
+  const named = entries.find((one) => one.id === chosen) ?? entries.find((one) => one.operation.operationId === chosen)
+  const current = named ?? entries.at(0)
+  const isUnknown = chosen && !named && !operations.some((o) => nameOf(o) === chosen)
+
+  // A link to an operation shows it, also far down a long list, or below the list on a phone.
+  const list = useRef<HTMLElement>(null)
+  const [isLinked] = useState(Boolean(chosen))
+  useEffect(() => {
+    if (!isLinked) return
+    list.current?.querySelector('[aria-current=true]')?.scrollIntoView({ block: 'nearest' })
+    article.current?.querySelector('h2')?.scrollIntoView({ block: 'center' })
+  }, [isLinked])
   if (!current) return null
 
   const { rule } = current
@@ -50,13 +73,13 @@ export const Reference = ({ document, operations, tried, onTry }: Props) => {
   const found = entries.filter((one) => `${one.id} ${one.title} ${one.tag}`.toLowerCase().includes(typed.trim().toLowerCase()))
   const about = partOf(listOf(document.tags).find((tag) => partOf(tag).name === current.tag)).description
   const show = (id: string) => {
-    choose(id)
+    go(operationPage(api, id), { replace: id === current.id })
     article.current!.focus({ preventScroll: true })
     article.current!.scrollIntoView({ block: 'start' })
   }
   return (
     <Paper withBorder component="section" className="reference" fz="sm" aria-label={t('catalogue.reference')}>
-      <nav aria-label={t('apis.operations')}>
+      <nav aria-label={t('apis.operations')} ref={list}>
         <TextInput type="search" size="xs" aria-label={search} placeholder={search} onChange={(e) => setTyped(e.currentTarget.value)} />
         {[...Map.groupBy(found, (one) => one.tag)].map(([tag, group]) => (
           <div key={tag}>
@@ -74,6 +97,11 @@ export const Reference = ({ document, operations, tried, onTry }: Props) => {
         ))}
       </nav>
       <Stack component="article" gap="xs" p="lg" ref={article} tabIndex={-1} aria-label={current.title}>
+        {isUnknown && (
+          <Alert color="yellow" role="status" p="sm" style={{ overflowWrap: 'anywhere' }}>
+            {t('reference.unknown', { operation: chosen })}
+          </Alert>
+        )}
         <Group justify="space-between" gap="xs">
           <Title order={2} size="h4">
             {current.operation.summary ? current.title : current.target}{' '}
@@ -85,7 +113,16 @@ export const Reference = ({ document, operations, tried, onTry }: Props) => {
             </Button>
           )}
         </Group>
-        <Code mr="auto">{`${current.method} ${current.target}`}</Code>
+        <Group gap="xs">
+          <Code>{`${current.method} ${current.target}`}</Code>
+          <CopyButton value={`${location.origin}${base}/portal${operationPage(api, current.id)}`}>
+            {({ copied, copy }) => (
+              <Button size="compact-xs" variant="subtle" onClick={copy}>
+                {t(copied ? 'common.copied' : 'reference.copy_link')}
+              </Button>
+            )}
+          </CopyButton>
+        </Group>
         {rule && <Hint>{needsOf(t, rule)}</Hint>}
         <Shown value={document} key={current.id}>
           <Boundary>

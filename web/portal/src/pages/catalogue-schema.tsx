@@ -2,7 +2,7 @@ import { Code, Group } from '@mantine/core'
 import { createContext, use, useState, type ReactNode } from 'react'
 import { isComposite, textOf } from '../parts/json'
 import { Markdown } from '../parts/markdown'
-import { alternativesIn, flatten, listOf, membersOf, nameIn, stringOf, typesOf, type Part } from '../parts/schema'
+import { alternativesIn, flatten, isNull, listOf, membersOf, nameIn, stringOf, typesOf, type Part } from '../parts/schema'
 import { useText, type Text } from '../text/text'
 
 /** Shown holds the document in which references are looked up. */
@@ -38,11 +38,28 @@ const layersOf = (document: Part, schema: unknown, depth = 0): Part[] => {
   ]
 }
 
-const typeOf = (t: Text, [schema, ...items]: Part[]): string => {
-  const types = typesOf(schema).map((type) =>
-    type === 'array' && items.length ? t('reference.list', { of: typeOf(t, items) || '*' }) : type,
-  )
-  return [types.join(' | '), stringOf(schema.format) && `(${schema.format})`, schema.title].filter(Boolean).join(' ')
+const mostUnions = 2 // within each other
+
+/** typeOf names the type of a schema's layers. A union has the types of its alternatives. */
+const typeOf = (t: Text, document: Part, [schema, ...items]: Part[], depth = 0): string => {
+  const named = typesOf(schema)
+  const types = named.length
+    ? named.map((type) => {
+        if (type === 'array' && items.length) return t('reference.list', { of: typeOf(t, document, items, depth) || '*' })
+        return type !== 'null' && stringOf(schema.format) ? `${type} (${schema.format})` : type
+      })
+    : (depth < mostUnions ? alternativesIn(schema) : []).map((one) => typeOf(t, document, layersOf(document, one), depth + 1) || '*')
+  const others = [...new Set(types)].filter((type) => type !== 'null').join(' | ')
+  return [[others, schema.title].filter(Boolean).join(' '), types.includes('null') && 'null'].filter(Boolean).join(' | ')
+}
+
+const lettersOf = (text: string) => text.toLowerCase().replace(/[\s_-]/g, '')
+
+/** typeOfField names the type of a field. It leaves out a title that only repeats the field's name, as some generators write one. */
+export const typeOfField = (t: Text, document: Part, schema: unknown, name = '') => {
+  const [first, ...items] = layersOf(document, schema)
+  const title = lettersOf(stringOf(first.title)) === lettersOf(name) ? nameIn(schema) : first.title
+  return typeOf(t, document, [{ ...first, title }, ...items])
 }
 
 type FieldProps = { name?: string; note?: string; schema: unknown; required?: boolean; open?: boolean }
@@ -53,14 +70,17 @@ const fieldsOf = (t: Text, schema: Part): FieldProps[] => [
   ...membersOf(schema.patternProperties).map(([pattern, field]) => ({ note: t('reference.names_like', { pattern }), schema: field })),
   ...(schema.additionalProperties ? [{ note: t('reference.any_name'), schema: schema.additionalProperties }] : []),
   ...listOf(schema.prefixItems).map((item, i) => ({ name: `[${i}]`, schema: item })),
-  ...alternativesIn(schema).map((one, i) => ({ note: t('reference.alternative', { n: i + 1 }), schema: one })),
+  ...alternativesIn(schema)
+    .filter((one) => !isNull(one))
+    .map((one, i) => ({ note: t('reference.alternative', { n: i + 1 }), schema: one })),
   ...['not', 'if', 'then', 'else'].filter((name) => isComposite(schema[name])).map((note) => ({ note, schema: schema[note] })),
 ]
 
 /** Field shows a parameter, a header or a schema, with its fields one level below. */
 export const Field = ({ name, note, schema, required, open }: FieldProps) => {
   const t = useText()
-  const layers = layersOf(use(Shown), schema)
+  const document = use(Shown)
+  const layers = layersOf(document, schema)
   const fields = layers.flatMap((layer) => fieldsOf(t, layer))
   const facts = layers.flatMap((layer) => keywords.filter((word) => layer[word] !== undefined).map((word) => [word, layer[word]] as const))
   return (
@@ -68,7 +88,7 @@ export const Field = ({ name, note, schema, required, open }: FieldProps) => {
       <Group gap="0.1rem 0.75rem" className="head">
         {name !== undefined && <b>{name}</b>}
         {note && <i>{note}</i>}
-        <span>{typeOf(t, layers)}</span>
+        <span>{typeOfField(t, document, schema, name)}</span>
         {required && <strong>{t('reference.required')}</strong>}
       </Group>
       {[...new Set(layers.map((layer) => layer.description))].map((text, i) => (

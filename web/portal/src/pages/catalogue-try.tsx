@@ -1,15 +1,15 @@
-import { Alert, Badge, Button, Code, Divider, Group, NativeSelect, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
-import { useMutation, useQuery } from '@tanstack/react-query'
-import { useContext, useEffect, useMemo, useReducer, useRef, useState } from 'react'
+import { Alert, Button, Code, Group, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
+import { useContext, useEffect, useMemo, useReducer, useState, type ReactNode } from 'react'
+import { useSearchParams } from 'wouter'
 import { call } from '../api/client'
 import { useAct } from '../parts/act'
-import { listOpenUsage } from '../parts/calls'
 import { openScopesOf, type EntryPage } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
-import { indent } from '../parts/json'
+import { mayDiscard } from '../parts/guards'
 import { builtIn } from '../parts/mapping'
 import { titleOf } from '../parts/markdown'
+import { covers } from '../parts/media'
 import { WriteButton } from '../parts/offer'
 import { nameOf, type Operation } from '../parts/openapi'
 import type { Parameter } from '../parts/parameters'
@@ -17,12 +17,14 @@ import { Copyable, Loading, Small } from '../parts/parts'
 import { anyPath, commandOf, firstToTry, metSet, methodOf } from '../parts/request'
 import { useResultOf } from '../parts/result'
 import { stringOf } from '../parts/schema'
-import { buildCall, examplesOf, inputsOf, keyOf, rest, valueOf, type Values } from '../parts/serialize'
+import { buildCall, examplesOf, inputsOf, keyOf, valueOf, type Call, type Values } from '../parts/serialize'
 import { SessionContext } from '../parts/session'
-import { sendTrial, type Answer } from '../parts/trial'
+import { mayChange, useTrial } from '../parts/trial'
 import { WaysIn } from '../parts/ways-in'
-import { count, moment, span, useText } from '../text/text'
+import { useText } from '../text/text'
+import { Result, type Credential } from './catalogue-answer'
 import { useOwnKeys } from './catalogue-call'
+import { Input } from './catalogue-input'
 import { createUsualKey } from './catalogue-subscribe'
 
 type Props = { api: EntryPage; operations: Operation[]; first: string; onAsk?: () => void; onClose: () => void }
@@ -48,16 +50,36 @@ const Try = (props: Props) => {
 }
 export default Try
 
-/** Credential is a key of one of the user's applications. It has no ID if it must be created first. */
-type Credential = { application: { id: string; name: string; subscription?: { id: string } }; type: 'SANDBOX' | 'PRODUCTION'; key?: string }
+/** useBackGuard asks before the browser's Back drops input. The portal's own guard does that only for a page with another path. */
+const useBackGuard = () => {
+  const t = useText()
+  useEffect(() => {
+    const ask = (e: NavigateEvent) => {
+      const staysHere = e.destination.sameDocument && new URL(e.destination.url).pathname === location.pathname
+      if (e.navigationType !== 'traverse' || !e.cancelable || !staysHere) return
+      if (!mayDiscard(t) || (document.querySelector('[data-once]') && !confirm(t('common.close_once')))) e.preventDefault()
+    }
+    window.navigation?.addEventListener('navigate', ask)
+    return () => window.navigation?.removeEventListener('navigate', ask)
+  }, [t])
+}
+
+type MadeKey = { of: Credential; id?: string; secret: string }
 
 const WithKey = ({ api, operations: listed, first, onAsk }: Props) => {
   const t = useText()
   const own = useOwnKeys(api)
   const operations = listed.length ? listed : [anyPath]
-  const [chosenOperation, chooseOperation] = useState(first)
+  const [, setAsked] = useSearchParams()
   const [chosen, choose] = useState<string>()
-  const create = useAct((c: Credential) => createUsualKey(c.application.id, api, c.type), ['applications'], undefined, false)
+  const [made, setMade] = useState<MadeKey[]>([])
+  const createKey = async (of: Credential) => {
+    const { consumer_key: id, consumer_secret: secret } = await createUsualKey(of.application.id, api, of.type)
+    if (secret) setMade((earlier) => [...earlier, { of, id, secret }])
+  }
+  const create = useAct(createKey, ['applications'], undefined, false)
+  const trial = useTrial()
+  useBackGuard()
   if (own.isPending) return <Loading />
 
   const credentials = (api.sandbox ? (['SANDBOX', 'PRODUCTION'] as const) : (['PRODUCTION'] as const)).flatMap((type) =>
@@ -71,8 +93,29 @@ const WithKey = ({ api, operations: listed, first, onAsk }: Props) => {
   )
   const idOf = (c: Credential) => `${c.application.id} ${c.type}`
   const credential = credentials.find((c) => idOf(c) === chosen) ?? credentials.at(0)
-  const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, [])
-  const made = create.data
+  const o = operations.find((one) => nameOf(one) === first) ?? firstToTry(operations, [])
+  const labelOf = (c: Credential) => `${c.application.name} · ${t(`catalogue.key.${c.type}`)}`
+
+  const instead = o.users_only ? (
+    <Text size="sm">{t('try.users_only')}</Text>
+  ) : (
+    !(credential?.key || (o.public && !credential)) && (
+      <>
+        <Text size="sm">
+          {credential
+            ? t('try.no_key', { application: credential.application.name })
+            : t(own.data?.length ? 'try.no_own_token' : 'try.no_access')}
+        </Text>
+        <Group justify="flex-end">
+          {credential ? (
+            <WriteButton {...create.button(credential)}>{t(`try.get_key.${credential.type}`)}</WriteButton>
+          ) : (
+            onAsk && <WriteButton onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</WriteButton>
+          )}
+        </Group>
+      </>
+    )
+  )
 
   return (
     <>
@@ -83,115 +126,97 @@ const WithKey = ({ api, operations: listed, first, onAsk }: Props) => {
           description={titleOf(o.summary ?? '')}
           data={[...new Set(operations.map(nameOf))]}
           value={nameOf(o)}
-          onChange={(e) => chooseOperation(e.currentTarget.value)}
+          disabled={trial.isPending}
+          onChange={(e) => setAsked({ api: api.name, try: e.currentTarget.value }, { replace: true })}
         />
       )}
       {credential && (
         <NativeSelect
           label={t('catalogue.with')}
           value={idOf(credential)}
+          disabled={trial.isPending}
           onChange={(e) => choose(e.currentTarget.value)}
           description={t(`try.reaches.${credential.type}`)}
-          data={credentials.map((c) => ({ value: idOf(c), label: `${c.application.name} · ${t(`catalogue.key.${c.type}`)}` }))}
+          data={credentials.map((c) => ({ value: idOf(c), label: labelOf(c) }))}
         />
       )}
-      {made?.consumer_secret && (
-        <Alert color="blue" role="status" title={t('try.key_made')} data-once>
+      {made.map(({ of, id, secret }) => (
+        <Alert key={secret} color="blue" role="status" title={`${t('try.key_made')}: ${labelOf(of)}`} data-once>
           <Stack gap="xs">
             <Text size="sm">{t('try.key_made_help')}</Text>
-            <Copyable label={t('apps.consumer_key')} value={made.consumer_key ?? ''} />
-            <Copyable label={t('apps.consumer_secret')} value={made.consumer_secret} />
+            <Copyable label={t('apps.consumer_key')} value={id ?? ''} />
+            <Copyable label={t('apps.consumer_secret')} value={secret} />
           </Stack>
         </Alert>
-      )}
-      {o.users_only ? (
-        <Text size="sm">{t('try.users_only')}</Text>
-      ) : credential?.key || (o.public && !credential) ? (
-        <Request key={nameOf(o)} api={api} o={o} credential={credential} />
-      ) : (
-        <>
-          <Text size="sm">
-            {credential
-              ? t('try.no_key', { application: credential.application.name })
-              : t(own.data?.length ? 'try.no_own_token' : 'try.no_access')}
-          </Text>
-          <Group justify="flex-end">
-            {credential ? (
-              <WriteButton {...create.button(credential)}>{t(`try.get_key.${credential.type}`)}</WriteButton>
-            ) : (
-              onAsk && <WriteButton onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</WriteButton>
-            )}
-          </Group>
-        </>
-      )}
+      ))}
+      <Request api={api} o={o} credential={credential} trial={trial} instead={instead} />
     </>
   )
 }
 
 const anyMethods = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE']
 
-/** Input takes the value of a parameter, of a form's field, or of the whole body. */
-const Input = ({ of: p, value, onChange }: { of: Parameter; value: Values[string]; onChange: (value: Values[string]) => void }) => {
-  const t = useText()
-  const label = p.in === 'body' ? [t('try.body'), p.type && `(${p.type})`].join(' ').trim() : p.name === rest ? t('try.rest') : p.name
-  const form = (p.kind === 'list' || p.kind === 'object') && t(`try.as.${p.kind}`)
-  const common = { label, required: p.required, description: p.in !== 'body' && [t(`try.in.${p.in}`), form].filter(Boolean).join(', ') }
-  if (p.kind === 'file' || p.kind === 'files')
-    return (
-      <TextInput
-        {...common}
-        type="file"
-        multiple={p.kind === 'files'}
-        classNames={{ input: 'file' }}
-        onChange={(e) => onChange([...e.currentTarget.files!])}
-      />
-    )
+/** Draft is what the user has changed in an operation's form. */
+type Draft = { method?: string; type?: string; values?: Values }
 
-  const text = stringOf(value)
-  const typed = {
-    ...common,
-    value: text,
-    spellCheck: false,
-    onChange: (e: { currentTarget: { value: string } }) => onChange(e.currentTarget.value),
-  }
-  if (p.in === 'body') return <Textarea {...typed} autosize minRows={3} maxRows={12} classNames={{ input: 'code' }} />
-  const problem = p.in === 'header' && /\P{ASCII}/u.test(text) ? 'try.not_ascii' : 'rules.not_json'
-  return <TextInput {...typed} autoComplete="off" error={valueOf(p, text) === undefined && t(problem)} />
+type RequestProps = {
+  api: EntryPage
+  o: Operation
+  credential?: Credential
+  trial: ReturnType<typeof useTrial>
+  /** what stands in the place of the fields while no call can be sent */
+  instead?: ReactNode
 }
 
-const Request = ({ api, o, credential }: { api: EntryPage; o: Operation; credential?: Credential }) => {
+/** Request is the form for a call. It keeps the input of every operation until the dialog is closed. */
+const Request = ({ api, o, credential, trial, instead }: RequestProps) => {
   const t = useText()
-  const [method, setMethod] = useState(methodOf(o))
-  const takes = useMemo(() => inputsOf(o, method), [o, method])
-  const [examples] = useState(() => examplesOf(o, takes))
-  const [values, setValues] = useState(examples)
+  const [drafts, setDrafts] = useState<Record<string, Draft>>({})
+  const draft = drafts[nameOf(o)] ?? {}
+  const method = draft.method ?? methodOf(o)
+  const takes = useMemo(() => inputsOf(o, method, draft.type), [o, method, draft.type])
+  const examples = useMemo(() => examplesOf(o, takes), [o, takes])
+  const values = { ...examples, ...draft.values }
   const request = buildCall(api.address!, o.target, method, takes, values)
   const isUnread = takes.parameters.some((p) => valueOf(p, stringOf(values[keyOf(p)])) === undefined)
+  const isEdited = Object.values(drafts).some((one) => Object.keys(one.values ?? {}).length > 0)
 
-  const send = useMutation({
-    mutationFn: async () => {
-      const headers = [...request!.headers]
-      if (credential?.key) {
-        const path = { id: credential.application.id, key: credential.key }
-        const scopes = api.subscription === 'open' ? metSet(o, openScopesOf(api)) : undefined // only a subscription's come unasked
-        const token = await call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { api: api.name, scopes } })
-        headers.push(['Authorization', `Bearer ${token.access_token}`])
-      }
-      return sendTrial({ ...request!, headers }).catch(() => null)
-    },
-  })
   const [edits, countEdit] = useReducer((n: number) => n + 1, 0) // files cannot be compared as text
-  useResultOf(send, credential?.key, method, edits)
+  useResultOf(trial, nameOf(o), credential?.key, edits)
+  const change = (changes: Draft) => {
+    setDrafts({ ...drafts, [nameOf(o)]: { ...draft, ...changes } })
+    countEdit()
+  }
+  const setValue = (p: Parameter, value: string | File[]) => {
+    const changed = { ...draft.values, [keyOf(p)]: value }
+    const isAsBefore = p.kind.startsWith('file') ? Array.isArray(value) && !value.length : value === (examples[keyOf(p)] ?? '')
+    if (isAsBefore) delete changed[keyOf(p)]
 
+    // A file for the body brings its own media type, if the operation takes that.
+    const file = p.in === 'body' && Array.isArray(value) ? value.at(0) : undefined
+    const takesIt = (type: string) =>
+      covers(type, file!.type) && inputsOf(o, method, type).parameters.some((one) => keyOf(one) === keyOf(p))
+    const own = file && takes.type && [takes.type, ...takes.types].find(takesIt)
+    change({ values: changed, type: own || draft.type })
+  }
+
+  const authorize = async (): Promise<Call['headers']> => {
+    if (!credential?.key) return []
+    const path = { id: credential.application.id, key: credential.key }
+    const scopes = api.subscription === 'open' ? metSet(o, openScopesOf(api)) : undefined // only a subscription's come unasked
+    const token = await call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { api: api.name, scopes } })
+    return [['Authorization', `Bearer ${token.access_token}`]]
+  }
+
+  const { isPending, answer } = trial
   const input = (p: Parameter) => (
     <Input
       key={keyOf(p)}
       of={p}
+      document={o.described?.document}
       value={values[keyOf(p)]}
-      onChange={(value) => {
-        setValues({ ...values, [keyOf(p)]: value })
-        countEdit()
-      }}
+      readOnly={isPending}
+      onChange={(value) => setValue(p, value)}
     />
   )
   const inputs = (of: Parameter[]) =>
@@ -200,160 +225,81 @@ const Request = ({ api, o, credential }: { api: EntryPage; o: Operation; credent
         {of.map(input)}
       </SimpleGrid>
     )
-  const fields = takes.parameters.filter((p) => p.in !== 'body')
-  const isUsual = (p: Parameter) => p.required || p.in === 'path' || p.in === 'form' || examples[keyOf(p)] !== undefined
-  const others = fields.filter((p) => !isUsual(p))
+  const choice = (label: string, name: 'method' | 'type', data: string[], value?: string) => (
+    <NativeSelect {...{ label, data, value }} disabled={isPending} onChange={(e) => change({ [name]: e.currentTarget.value })} />
+  )
+  const outside = takes.parameters.filter((p) => p.in !== 'body' && p.in !== 'form')
+  const isUsual = (p: Parameter) => p.required || p.in === 'path' || examples[keyOf(p)] !== undefined
+  const others = outside.filter((p) => !isUsual(p))
   return (
     <form
+      data-edited={isEdited || undefined}
+      aria-busy={isPending && !answer && mayChange(method)}
       onSubmit={(e) => {
         e.preventDefault()
-        if (!send.isPending) send.mutate()
+        if (!isPending) trial.send(request!, authorize)
       }}
     >
-      <Stack>
-        {o.method === '*' && (
-          <NativeSelect label={t('try.method')} data={anyMethods} value={method} onChange={(e) => setMethod(e.currentTarget.value)} />
+      <Stack key={nameOf(o)}>
+        {instead || (
+          <>
+            {o.method === '*' && choice(t('try.method'), 'method', anyMethods, method)}
+            {inputs(outside.filter(isUsual))}
+            {others.length > 0 && (
+              <details className="more">
+                <summary>{t('try.optional', { n: others.length })}</summary>
+                {inputs(others)}
+              </details>
+            )}
+            {takes.types.length > 1 && choice(t('try.media_type'), 'type', takes.types, takes.type)}
+            {inputs(takes.parameters.filter((p) => p.in === 'form'))}
+            {takes.parameters.filter((p) => p.in === 'body').map(input)}
+            <Group justify="flex-end" align="center" gap="xs">
+              {request ? (
+                <Code flex="1 1 16rem" p="xs" style={{ overflowWrap: 'anywhere' }}>
+                  {method} {request.url.replace(/^[^?]*/, (path) => path.replace(/%7[BD]/g, decodeURIComponent))}
+                </Code>
+              ) : (
+                !isUnread && (
+                  <Text size="sm" role="alert">
+                    {t('try.outside')}
+                  </Text>
+                )
+              )}
+              {isPending && (
+                <Button variant="default" onClick={trial.stop}>
+                  {t('try.stop')}
+                </Button>
+              )}
+              <Button type="submit" disabled={!request}>
+                {t(isPending ? 'try.sending' : 'try.send')}
+              </Button>
+            </Group>
+            {request && (
+              <details className="more">
+                <summary>{t('try.command')}</summary>
+                <Copyable label={t('catalogue.command')} value={commandOf(o, request, '"Authorization: Bearer ${TOKEN:?}"')} />
+                <Small>{t('try.command_help')}</Small>
+              </details>
+            )}
+            <Failure error={trial.error} />
+            {trial.silence && (
+              <Alert
+                color={trial.silence === 'stopped' ? 'yellow' : 'red'}
+                variant="light"
+                role="alert"
+                style={{ overflowWrap: 'anywhere' }}
+              >
+                {t(`try.${trial.silence}`, { address: api.address! })}{' '}
+                {mayChange(method) ? t('try.may_be_done') : trial.silence === 'unreachable' && t('try.again')}
+              </Alert>
+            )}
+            <div role="status" aria-busy={isPending}>
+              {answer && <Result api={api} credential={credential} method={method} answer={answer} />}
+            </div>
+          </>
         )}
-        {inputs(fields.filter(isUsual))}
-        {others.length > 0 && (
-          <details className="more">
-            <summary>{t('try.optional', { n: others.length })}</summary>
-            {inputs(others)}
-          </details>
-        )}
-        {takes.parameters.filter((p) => p.in === 'body').map(input)}
-        <Group justify="flex-end" align="center" gap="xs">
-          {request ? (
-            <Code flex="1 1 16rem" p="xs" style={{ overflowWrap: 'anywhere' }}>
-              {method} {request.url.replace(/^[^?]*/, (path) => path.replace(/%7[BD]/g, decodeURIComponent))}
-            </Code>
-          ) : (
-            !isUnread && (
-              <Text size="sm" role="alert">
-                {t('try.outside')}
-              </Text>
-            )
-          )}
-          <Button type="submit" disabled={!request}>
-            {t(send.isPending ? 'try.sending' : 'try.send')}
-          </Button>
-        </Group>
-        {request && (
-          <details className="more">
-            <summary>{t('try.command')}</summary>
-            <Copyable
-              label={t('catalogue.command')}
-              value={commandOf(request, o.public ? undefined : '"Authorization: Bearer ${TOKEN:?}"')}
-            />
-            <Small>{t('try.command_help')}</Small>
-          </details>
-        )}
-        <Failure error={send.error} />
-        {send.data === null && (
-          <Alert color="red" variant="light" role="alert">
-            {t('try.unreachable', { address: api.address! })}
-          </Alert>
-        )}
-        <div role="status">{send.data && <Result api={api} credential={credential} answer={send.data} />}</div>
       </Stack>
     </form>
-  )
-}
-
-/** QuotaLeft shows an application's quota, which an answer's headers leave out while its rate is tighter. Counts arrive a moment late. */
-const QuotaLeft = ({ api, of: { application, type } }: { api: string; of: Credential }) => {
-  const t = useText()
-  const id = application.subscription?.id
-  const usage = useQuery({
-    queryKey: ['subscriptions', 'usage', 'trial', application.id, api, id],
-    staleTime: 0,
-    refetchInterval: 2000,
-    queryFn: async ({ signal }) =>
-      id
-        ? call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal })
-        : ((await listOpenUsage(application.id, signal, { api }))[0] ?? null),
-  })
-  const quota = usage.data?.limits.find((l) => l.kind === 'quota' && l.key_type === type)
-  return (
-    quota && (
-      <Text size="sm">
-        {t('try.calls_left', { left: count(t, quota.remaining), limit: count(t, quota.limit) })}{' '}
-        {t('try.reset', { time: moment(t, quota.resets_at) })}
-      </Text>
-    )
-  )
-}
-
-const Result = ({
-  api,
-  credential,
-  answer: { status, statusText, headers, text, isCut, ms },
-}: {
-  api: EntryPage
-  credential?: Credential
-  answer: Answer
-}) => {
-  const t = useText()
-  const top = useRef<HTMLDivElement>(null)
-  useEffect(() => void top.current?.scrollIntoView({ block: 'nearest' }), [])
-  if (status === 0)
-    return (
-      <Text size="sm" ref={top}>
-        {t('try.redirect')}
-      </Text>
-    )
-
-  const figure = (name: string) => Number(headers.get(`X-RateLimit-${name}`) ?? NaN)
-  const left = (suffix: string) =>
-    figure(`Remaining${suffix}`) >= 0 &&
-    figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
-  const [calls, tokens] = [left(''), left('-Tokens')]
-  const rate = api.plans?.find((plan) => plan.rate?.limit === figure('Limit') && figure('Reset') * 1000 < Date.now() + 3_700_000)?.rate
-  const isText = !/[\0\uFFFD]/.test(text.slice(0, 1000))
-  return (
-    <Stack gap="xs" ref={top}>
-      <Divider />
-      <Group gap="xs">
-        <Text fw={600} size="sm">
-          {t('try.answer')}
-        </Text>
-        <Badge variant="light" color={status < 400 ? 'green' : 'red'} autoContrast>
-          {status} {statusText}
-        </Badge>
-        <Text size="sm" c="dimmed">
-          {span(t, ms)}
-        </Text>
-      </Group>
-      {rate && credential && <QuotaLeft api={api.name} of={credential} />}
-      {calls && rate && <Text size="sm">{t('try.rate_left', { ...calls, per: t(`plans.per.${rate.per}`) })}</Text>}
-      {calls && !rate && (
-        <Text size="sm">
-          {t('try.calls_left', calls)}{' '}
-          {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}
-        </Text>
-      )}
-      {tokens && <Text size="sm">{t('try.tokens_left', tokens)}</Text>}
-      {text &&
-        (isText ? (
-          <Code block tabIndex={0} className="answer">
-            {indent(text)}
-          </Code>
-        ) : (
-          <Text size="sm" c="dimmed">
-            {t('try.not_text')}
-          </Text>
-        ))}
-      {isCut && (
-        <Text size="sm" c="dimmed">
-          {t('try.cut')}
-        </Text>
-      )}
-      <details className="more">
-        <summary>{t('try.headers')}</summary>
-        <Code block tabIndex={0} className="answer">
-          {[...headers].map(([name, value]) => `${name}: ${value}`).join('\n')}
-        </Code>
-      </details>
-    </Stack>
   )
 }

@@ -17,7 +17,7 @@ import { SessionContext, useRights } from '../parts/session'
 import { WaysIn } from '../parts/ways-in'
 import { useText } from '../text/text'
 import { Call } from './catalogue-call'
-import { Reference } from './catalogue-reference'
+import { operationPage, Reference } from './catalogue-reference'
 import { OwnSubscriptions, Subscribe } from './catalogue-subscribe'
 
 const Try = lazy(() => import('./catalogue-try'))
@@ -26,7 +26,7 @@ const mostScopes = 8 // in a row of the list
 
 /**
  * Catalogue shows developers the APIs that they may use. ?api=orders shows one API. &key starts getting a key for it, or with an ID a
- * request of that application, and &try opens the dialog that sends a call.
+ * request of that application. &operation shows one operation, and &try opens the dialog that sends a call.
  */
 const Catalogue = () => {
   const asked = new URLSearchParams(useSearch())
@@ -201,7 +201,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
     )
 
   const tried = asked.get('try')
-  const stopTrying = () => go(entryPage(name), { replace: true })
+  const stopTrying = () => go(operationPage(name, tried ?? ''), { replace: true })
   const startTrying = (operation: string) => {
     const page = `${entryPage(name)}&${new URLSearchParams({ try: operation })}`
     // The Content Security Policy allows calls only to the API with whose page the portal was loaded.
@@ -242,7 +242,11 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
       )}
       <DeprecationNotice of={api} />
       <Failure error={loading.error} />
-      {loading.isLoading ? <Loading /> : <Reference document={document} operations={operations} tried={tried ?? undefined} onTry={onTry} />}
+      {loading.isLoading ? (
+        <Loading />
+      ) : (
+        <Reference api={name} document={document} operations={operations} chosen={tried ?? asked.get('operation')} onTry={onTry} />
+      )}
       {api.kind === 'mcp' && api.operations.length > 0 && (
         <Section title={t('apis.operations')} intro={t('catalogue.all_scopes')}>
           <Rows

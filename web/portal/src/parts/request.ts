@@ -1,6 +1,9 @@
+import { answerFileOf } from './body'
+import { isRange } from './media'
 import type { Operation } from './openapi'
 import type { Parameter } from './parameters'
-import { buildCall, examplesOf, inputsOf, keyOf, valueOf, type Call, type FormPart } from './serialize'
+import { buildCall, examplesOf, inputsOf, keyOf, valueOf, type Call, type FormPart, type Upload } from './serialize'
+import { dispositionOf } from './multipart'
 import { quote } from './snippets'
 
 // A value that a command takes from the environment passes the serializer as ~~NAME~~, which no encoding changes.
@@ -13,30 +16,61 @@ const word = (text: string) =>
     .map((part, i) => (i % 2 ? `"\${${part}:?}"` : part && quote(part)))
     .join('')
 
+/** sourceOf returns the name of the file that curl reads. */
+const sourceOf = ({ file, encoding }: Upload) => (encoding ? `${file.name}.${encoding}` : file.name)
+
 /** optionOf returns curl's option for one part of a form. In -F, a name ends at = and a value may name a file, so both are escaped. */
-const optionOf = ({ name, value, type }: FormPart) => {
+const optionOf = (part: FormPart, isFormData: boolean) => {
+  const { name, value, type } = part
   const start = `${name.replaceAll('=', '%3D')}=`
+  if (typeof value === 'string' && !type && isFormData) return `--form-string ${word(start + value)}`
+
   const quoted = (text: string) => `"${text.replace(/["\\]/g, '\\$&')}"`
-  if (typeof value === 'string' && !type) return `--form-string ${word(start + value)}`
-  if (typeof value === 'string') return `-F ${word(`${start}${quoted(value)};filename=blob;type=${type}`)}`
-  const sent = type ?? value.type
-  return `-F ${word(`${start}@${quoted(value.name)}${sent && `;type=${sent}`}`)}`
+  const settings = [
+    typeof value === 'string' ? quoted(value) : `@${quoted(sourceOf(value))}`,
+    typeof value !== 'string' && value.encoding && `filename=${quoted(value.file.name)}`,
+    !isFormData && `headers=${quoted(dispositionOf(part))}`, // curl would call it an attachment
+    type && `type=${type}`,
+  ]
+  const field = word(start + settings.filter(Boolean).join(';'))
+
+  // An optional file from the environment is left out while its variable is empty.
+  const variable = part.isOptional && typeof value !== 'string' && !value.encoding && placeholder.exec(value.file.name)?.[1]
+  return variable ? `\${${variable}:+-F} \${${variable}:+${field}}` : `-F ${field}`
 }
 
 const optionsOf = (body: Call['body']) => {
   if (body === undefined) return []
-  if (Array.isArray(body)) return body.map(optionOf)
-  return [typeof body === 'string' ? `--data-raw ${word(body)}` : `--data-binary ${word(`@${body.name}`)}`]
+  if (typeof body === 'string') return [`--data-raw ${word(body) || "''"}`]
+  if ('file' in body) return [`--data-binary ${word(`@${sourceOf(body)}`)}`]
+  const isFormData = body.type === 'multipart/form-data'
+  return [...(isFormData ? [] : [`-H ${word(`Content-Type: ${body.type}`)}`]), ...body.parts.map((part) => optionOf(part, isFormData))]
 }
 
-/** commandOf returns the curl command that sends a call. It reads files from the current folder. `credential` is a header, quoted for the shell. */
-export const commandOf = ({ method, url, headers, body }: Call, credential?: string) =>
-  [
-    `curl -sS -i ${/[[\]{}]/.test(url) ? '-g ' : ''}${{ GET: '', HEAD: '--head ' }[method] ?? `-X ${quote(method)} `}${word(url)}`,
-    ...(credential ? [`-H ${credential}`] : []),
+/** encodingsOf returns the commands that turn a body's files into text. */
+const encodingsOf = (body: Call['body']) =>
+  (typeof body === 'object' && 'parts' in body ? body.parts.map((part) => part.value) : [body]).flatMap((one) =>
+    typeof one === 'object' && one.encoding
+      ? `base64 < ${word(one.file.name)} | tr -d '\\n' ${one.encoding === 'base64url' ? "| tr '+/' '-_' " : ''}> ${word(sourceOf(one))}`
+      : [],
+  )
+
+/**
+ * commandOf returns the curl command that sends a call of an operation. It reads files from the current folder, and writes an answer
+ * there that is no text. `credential` is a header, quoted for the shell.
+ */
+export const commandOf = (o: Operation, { method, url, headers, body }: Call, credential?: string) => {
+  const accepted = headers.find(([name]) => /^accept$/i.test(name))?.[1]
+  const output = method !== 'HEAD' && o.described && answerFileOf(o.described.document, o.described.operation, accepted)
+  const start = `curl -sS ${output ? `-D - -o ${output}` : '-i'} ${/[[\]{}]/.test(url) ? '-g ' : ''}`
+  const curl = [
+    `${start}${{ GET: '', HEAD: '--head ' }[method] ?? `-X ${quote(method)} `}${word(url)}`,
+    ...(credential && !o.public ? [`-H ${credential}`] : []),
     ...headers.map(([name, value]) => `-H ${word(`${name}: ${value}`)}`),
     ...optionsOf(body),
-  ].join(' \\\n  ')
+  ]
+  return [...encodingsOf(body), curl.join(' \\\n  ')].join(' &&\n')
+}
 
 // The prefix keeps a parameter such as path from getting the value of a variable that the shell has set.
 const variableOf = (p: Parameter) =>
@@ -49,9 +83,23 @@ export const methodOf = (o: Operation) => (o.method === '*' ? 'GET' : o.method)
 
 const unknownHost = 'https://host.invalid'
 
-/** requestFor returns a curl command for an operation. A file, and a required value without an example, come from the environment. */
-export const requestFor = (address: string | undefined, context: string, o: Operation, credential?: string) => {
-  const inputs = inputsOf(o, methodOf(o))
+const typeVariable = 'PARAM_CONTENT_TYPE'
+
+/** forAnyFile adapts a parameter to a file that is yet unknown. Among several media types, curl chooses a part's by the file's name. */
+const forAnyFile = (p: Parameter): Parameter => {
+  const [first, ...others] = p.fileTypes ?? []
+  if (others.length) return { ...p, fileTypes: [] }
+  const needsType = p.in === 'body' && p.kind === 'file' && first && isRange(first) && !first.startsWith('*/*')
+  return needsType ? { ...p, fileTypes: [`~~${typeVariable}~~`] } : p
+}
+
+/**
+ * requestFor returns a curl command for an operation. A file, and a required value without an example, come from the environment.
+ * `type` chooses among the media types of the body.
+ */
+export const requestFor = (address: string | undefined, context: string, o: Operation, credential?: string, type?: string) => {
+  const described = inputsOf(o, methodOf(o), type)
+  const inputs = { ...described, parameters: described.parameters.map(forAnyFile) }
   const examples = examplesOf(o, inputs)
   const build = (usesExamples: boolean) => {
     const variables = address ? [] : ['API_HOST']
@@ -60,11 +108,12 @@ export const requestFor = (address: string | undefined, context: string, o: Oper
       if (usesExamples && typeof example === 'string' && example && valueOf(p, example) !== undefined) return [keyOf(p), example]
       if (!p.required && !p.kind.startsWith('file')) return [keyOf(p), undefined]
       variables.push(variableOf(p))
+      if (p.fileTypes?.includes(`~~${typeVariable}~~`)) variables.push(typeVariable)
       return [keyOf(p), p.kind.startsWith('file') ? [new File([], `~~${variableOf(p)}~~`)] : `~~${variableOf(p)}~~`]
     })
     const call = buildCall(address ?? unknownHost + context, o.target, methodOf(o), inputs, Object.fromEntries(values))
     const url = call?.url.replace(unknownHost, 'https://~~API_HOST~~')
-    return call && { code: commandOf({ ...call, url: url! }, o.public ? undefined : credential), variables: [...new Set(variables)] }
+    return call && { code: commandOf(o, { ...call, url: url! }, credential), variables: [...new Set(variables)] }
   }
   return build(true) ?? build(false) ?? { code: '', variables: [] } // an example such as .. leads away from the API
 }

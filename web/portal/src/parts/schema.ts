@@ -27,33 +27,61 @@ export const follow = (document: Part, value: unknown) => {
   return at
 }
 
-/** flatten returns a schema with its reference followed, and with the parts of its allOf merged into it. */
+export const alternativesIn = (schema: Part) => [...listOf(schema.oneOf), ...listOf(schema.anyOf)]
+
+/** isNull reports whether a schema allows nothing but null. */
+export const isNull = (value: unknown) => {
+  const schema = partOf(value)
+  return String(schema.type) === 'null' || schema.const === null || (listOf(schema.enum).length === 1 && listOf(schema.enum)[0] === null)
+}
+
+/** soleAlternativeIn returns the alternative of a schema that has only one besides null, as generators write an optional field. */
+const soleAlternativeIn = (schema: Part) => {
+  const others = alternativesIn(schema).filter((one) => !isNull(one))
+  return others.length === 1 ? others[0] : undefined
+}
+
+/** flatten returns a schema with its reference followed, and with the parts of its allOf and a sole alternative merged into it. */
 export const flatten = (document: Part, value: unknown, seen = new Set<unknown>()): Part => {
   const name = partOf(value).$ref ?? value
   if (seen.has(name)) return {}
   seen.add(name)
 
   const { allOf, ...own } = follow(document, value)
-  const parts = [...listOf(allOf).map((part) => flatten(document, part, seen)), own]
+  const sole = soleAlternativeIn(own)
+  const mayBeNull = sole !== undefined && alternativesIn(own).some(isNull)
+  if (sole !== undefined) for (const word of ['oneOf', 'anyOf']) delete own[word]
+  const parts = [...[...listOf(allOf), sole].map((part) => flatten(document, part, seen)), own]
+
   const properties = new Map<string, unknown>()
   for (const [name, schema] of parts.flatMap((part) => membersOf(part.properties)))
     properties.set(name, properties.has(name) ? { allOf: [properties.get(name), schema] } : schema)
-  return {
+  const flat = {
     ...Object.fromEntries(parts.flatMap(membersOf)),
     properties: Object.fromEntries(properties),
     required: parts.flatMap((part) => listOf(part.required)),
   }
+  return mayBeNull && typesOf(flat).length ? { ...flat, type: [...new Set([...typesOf(flat), 'null'])] } : flat
 }
 
-/** typesOf returns the types that a flattened schema names, or else the one that its keywords imply. */
-export const typesOf = (schema: Part) => {
+const typeOfValue = (value: unknown) => {
+  if (value === null) return 'null'
+  if (isComposite(value)) return Array.isArray(value) ? 'array' : 'object'
+  return typeof value === 'object' ? 'number' : typeof value
+}
+
+/** typesOf returns the types that a flattened schema names, or else those that its keywords imply. */
+export const typesOf = (schema: Part): string[] => {
   const named = [schema.type].flat().map(stringOf).filter(Boolean)
   if (named.length) return named
   if (schema.items) return ['array']
-  return membersOf(schema.properties).length || schema.additionalProperties ? ['object'] : []
+  if (membersOf(schema.properties).length || schema.additionalProperties) return ['object']
+  return [...new Set((schema.const === undefined ? listOf(schema.enum) : [schema.const]).map(typeOfValue))]
 }
 
-export const alternativesIn = (schema: Part) => [...listOf(schema.oneOf), ...listOf(schema.anyOf)]
-
-/** nameIn returns the name under which a schema is referred to, or ''. */
-export const nameIn = (schema: unknown) => stepsOf(stringOf(partOf(schema).$ref))?.at(-1) ?? ''
+/** nameIn returns the name under which a schema is referred to, or ''. A reference may be wrapped, to describe it or to allow null. */
+export const nameIn = (value: unknown): string => {
+  const schema = partOf(value)
+  const wrapped = listOf(schema.allOf).length === 1 ? listOf(schema.allOf)[0] : soleAlternativeIn(schema)
+  return stepsOf(stringOf(schema.$ref))?.at(-1) ?? (wrapped === undefined ? '' : nameIn(wrapped))
+}
