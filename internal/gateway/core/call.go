@@ -252,27 +252,6 @@ func (g *Gateway) noteRefusal(refusal *Refusal, e *entry, r *Request) {
 	Call{g: g, account: refused, at: g.cfg.Clock.Now()}.noteRefusal(refusal.Reason)
 }
 
-// findRefusedCaller returns whose token or API key was refused, or the zero value unless that is authentic.
-func (g *Gateway) findRefusedCaller(refusal *Refusal, e *entry, r *Request, tenant string) match.Caller {
-	keys := g.view.Load().keys
-	switch {
-	case refusal.ClientID == "":
-	case r.usesAPIKey():
-		if k := keys.apiKeys.find(refusal.ClientID); k != nil && k.Tenant == tenant {
-			return k.Caller()
-		}
-	case e != nil:
-		if m := e.claims.verifier.manager; !m.Own || m.Tenant == tenant {
-			return e.caller
-		}
-	default:
-		if m := keys.table.Manager(tenant, refusal.KeyManager); m != nil && m.Tenant == refusal.Tenant {
-			return keys.table.FindCaller(tenant, m, match.Token{ClientID: refusal.ClientID}, func() bool { return false })
-		}
-	}
-	return match.Caller{}
-}
-
 // Count counts the request as n calls, usually c.Calls. If the caller's plan has no room for them, it counts none and returns a *Refusal
 // with the status 429. It never refuses 0 calls, which is for requests that must not count, such as the handshake of MCP.
 //

@@ -289,7 +289,11 @@ func (k *keyring) activeVerifier(u *resolvedRequest, m *match.Manager, c *verify
 		return nil, newRefusal(UnknownIssuer) // a node also introspects tokens of the gateway's other tenants
 	}
 	if verdict := k.table.CheckAccess(from.manager, u.api); verdict != match.Allowed {
-		return nil, newRefusal(Reason(verdict)).withManager(from.manager)
+		refusal := newRefusal(Reason(verdict)).withManager(from.manager)
+		if from.manager.Tenant == u.tenant { // so that the usage shows whose call was refused
+			refusal = refusal.withClient(u.tenant, c.ClientID)
+		}
+		return nil, refusal
 	}
 	return from, nil
 }

@@ -145,18 +145,6 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	return e, refusal
 }
 
-// findLateCaller returns the entry of a valid token at an API that has ended, so that the usage shows who still calls. It may be nil.
-func (g *Gateway) findLateCaller(ctx context.Context, u *resolvedRequest, v *view) *entry {
-	if checkTokenPresent(&u.Request) != nil {
-		return nil
-	}
-	e, _, refusal := g.resolveToken(ctx, u, v)
-	if refusal != nil {
-		return nil
-	}
-	return e
-}
-
 // checkTokenPresent returns a refusal unless the request carries a token with a known scheme.
 func checkTokenPresent(r *Request) *Refusal {
 	switch {
@@ -384,7 +372,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 
 	c := &t.Claims
 	if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
-		return nil, nil, newRefusal(Reason(verdict)).withManager(m)
+		return g.findUnwelcomeCaller(ctx, id, u, v, t, m), nil, newRefusal(Reason(verdict)).withManager(m)
 	}
 	from := v.keys.verifiers[m]
 	if from.introspectJWTs {
