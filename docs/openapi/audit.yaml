@@ -36,6 +36,7 @@ paths:
         - {name: action, in: query, description: The row's `action` or `change`, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
         - {name: target, in: query, description: "The target's ID or name, or the name of the user, application or client that it belongs to", schema: {type: string}}
+        - {name: search, in: query, description: 'Any part of what `target` may be. All filters ignore letter case', schema: {type: string}}
         - $ref: 'common.yaml#/components/parameters/Limit'
         - $ref: 'common.yaml#/components/parameters/Cursor'
         - $ref: 'common.yaml#/components/parameters/Consistency'
@@ -65,6 +66,7 @@ paths:
         - {name: action, in: query, description: The row's `action` or `change`, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
         - {name: target, in: query, description: "The target's ID or name, or the name of the user, application or client that it belongs to", schema: {type: string}}
+        - {name: search, in: query, description: 'Any part of what `target` may be. All filters ignore letter case', schema: {type: string}}
       responses:
         '200':
           description: JSON objects, one per line
@@ -93,6 +95,7 @@ paths:
         - {name: action, in: query, description: The row's `action` or `change`, schema: {type: string}}
         - {name: kind, in: query, schema: {type: string}}
         - {name: target, in: query, description: "The target's ID or name, or the name of the user, application or client that it belongs to", schema: {type: string}}
+        - {name: search, in: query, description: 'Any part of what `target` may be. All filters ignore letter case', schema: {type: string}}
       responses: &audit-feed-responses
         '200':
           description: The rows after the position, if any

@@ -36,6 +36,9 @@ func (s *Search) MatchesAny(names ...string) bool {
 	return s == nil
 }
 
+// MatchesBytes reports whether name contains the text.
+func (s *Search) MatchesBytes(name []byte) bool { return isFoundIn(s, name) }
+
 // isFoundIn reports whether name contains the text of s. It allocates nothing for a name in ASCII.
 func isFoundIn[T string | []byte](s *Search, name T) bool {
 	if s == nil {

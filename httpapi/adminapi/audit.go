@@ -7,10 +7,12 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -29,10 +31,11 @@ func (a *api) auditEndpoints() []endpoint {
 	}
 }
 
-var auditFilters = []string{"since", "until", "actor", "action", "kind", "target", "hide_logins"}
+var auditFilters = []string{"since", "until", "actor", "action", "kind", "target", "search", "hide_logins"}
 
 func (r *request) auditFilter() (f audit.Filter, err error) {
 	f = audit.Filter{Actor: r.query.Get("actor"), Action: r.query.Get("action"), Kind: r.query.Get("kind"), Target: r.query.Get("target")}
+	f.Search = strings.TrimSpace(r.query.Get("search"))
 	if f.HideLogins, err = r.boolParam("hide_logins"); err != nil {
 		return f, err
 	}
@@ -54,7 +57,7 @@ func (r *request) timeParam(name string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 53)
 	if err != nil || n < 0 {
-		return 0, invalidField(name, "seconds since 1970, or a time such as 2026-12-19T08:00:00Z")
+		return 0, invalidField(name, "give a time from 1970 on; %s", wording.TimeForms(name))
 	}
 	return n * 1000, nil
 }

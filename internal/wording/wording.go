@@ -11,6 +11,7 @@ package wording
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -55,4 +56,32 @@ func rewrite(text string, termOf func(name string) string) string {
 		}
 	}
 	return strings.Join(kept, "; ")
+}
+
+// TimeForms returns the clause that says how to write the time in an option. The portal has a date picker, and leaves it out.
+func TimeForms(option string) string {
+	return "the option " + option + " takes seconds since 1970, or a time such as 2030-01-31T12:00:00Z"
+}
+
+// DurationForms is like TimeForms, for a duration.
+func DurationForms(option string) string {
+	return "the option " + option + ` takes seconds, or a text such as "10m"`
+}
+
+// Duration writes a number of seconds in the largest unit in which it is whole, such as "90 minutes".
+func Duration(seconds int64) string {
+	count, unit := seconds, "second"
+	for _, larger := range []struct {
+		name string
+		size int64
+	}{{"minute", 60}, {"hour", 3600}, {"day", 86400}} {
+		if seconds != 0 && seconds%larger.size == 0 {
+			count, unit = seconds/larger.size, larger.name
+		}
+	}
+
+	if count != 1 {
+		unit += "s"
+	}
+	return strconv.FormatInt(count, 10) + " " + unit
 }

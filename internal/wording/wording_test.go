@@ -18,3 +18,15 @@ func TestEachDoorHasItsOwnTerms(t *testing.T) {
 func TestTheFirstClauseAlwaysStays(t *testing.T) {
 	assert.Equal(t, `no scope "the option x"`, ForPortal(`no scope "the option x"`))
 }
+
+func TestOnlyThePortalLeavesOutHowToWriteATime(t *testing.T) {
+	text := "give a time in the future; " + TimeForms("expires_at")
+	assert.Equal(t, "give a time in the future", ForPortal(text))
+	assert.Contains(t, ForAPI(text), "; the field expires_at takes seconds since 1970")
+}
+
+func TestADurationHasItsLargestWholeUnit(t *testing.T) {
+	for seconds, want := range map[int64]string{0: "0 seconds", 1: "1 second", 90: "90 seconds", 5400: "90 minutes", 86400: "1 day"} {
+		assert.Equal(t, want, Duration(seconds))
+	}
+}

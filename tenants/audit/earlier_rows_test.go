@@ -59,7 +59,7 @@ func (n *logNode) indexAsFormat1() {
 	n.indexer.Propose = func(ctx context.Context, c command.Command) (command.Result, error) {
 		index := c.(*command.IndexAudit)
 		index.Terms = slices.DeleteFunc(index.Terms, func(term *state.AuditTerm) bool {
-			return slices.Contains([]string{audit.TermIncomplete, audit.TargetTerm("shop")}, string(term.GetTerm()))
+			return slices.Contains([]string{audit.TermIncomplete, audit.TermUnfolded, audit.TargetTerm("shop")}, string(term.GetTerm()))
 		})
 		return n.Propose(ctx, index)
 	}
@@ -115,6 +115,11 @@ func TestFiltersFindTheRowsOfFormat1(t *testing.T) {
 				{Target: "left-maria"}:                    {"token made", "token deleted"},
 				{Target: "Billing"}:                       {"client changed", "client approved"},
 				{Target: "Old"}:                           {"client purged"},
+				{Target: "billing"}:                       {"client changed", "client approved"},
+				{Search: "BILL"}:                          {"client changed", "client approved"},
+				{Actor: "bILLing"}:                        {"by client"},
+				{Action: "Decline", Kind: "Subscription"}: {"declined"},
+				{Target: "bill"}:                          nil,
 				{Target: "Bob B"}:                         nil,
 				{Target: "shop", Action: "update"}:        {"approved", "declined", "blocked", "unblocked", "narrowed"},
 				{Action: "approve"}:                       {"client approved", "approved"},

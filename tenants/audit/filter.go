@@ -7,14 +7,17 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// Filter selects audit rows. A zero field selects all.
+// Filter selects audit rows, whatever their letter case. A zero field selects all.
 type Filter struct {
 	Since, Until int64  // Unix milliseconds, both inclusive
 	Actor        string // any part of the name, or the whole ID or client
 	Action, Kind string
 	Target       string // or its name, or whom it belongs to
+	Search       string // any part of what Target may be; the index cannot help
 	HideLogins   bool
 }
 
@@ -79,19 +82,24 @@ func (f Filter) complete(row *facts, tenant string, names *namer) {
 	if f.Actor != "" && row.ActorName == "" {
 		row.ActorName = names.nameActor(tenant, row.Actor)
 	}
-	if f.Target != "" {
+	if f.Target != "" || f.Search != "" {
 		row.TargetName = cmp.Or(row.TargetName, names.nameTarget(tenant, row))
 	}
-	if slices.Contains(closerVerbs, f.Action) {
+	if f.asksForCloserVerb() {
 		if verb := row.inferVerb(); verb != "" {
 			row.Action, row.Change = verb, row.Action
 		}
 	}
 }
 
+func (f Filter) asksForCloserVerb() bool { return slices.Contains(closerVerbs, fold(f.Action)) }
+
+// fold returns the form in which filters compare texts. The index stores it.
+func fold(text string) string { return strings.ToLower(text) }
+
 // clue is a text that a matching line has. Decoding is the expensive part, and a line without it needs none.
 type clue struct {
-	text []byte
+	text *state.Search
 	// A line that has one of nameless but not nameMember may match by a name that it lacks.
 	nameMember []byte
 	nameless   [][]byte
@@ -99,27 +107,35 @@ type clue struct {
 
 func (f Filter) clues() (all []clue) {
 	if isNeverEscaped(f.Kind) {
-		all = append(all, clue{text: []byte(f.Kind + `"`)})
+		all = append(all, clue{text: state.NewSearch(f.Kind + `"`)})
 	}
-	if isNeverEscaped(f.Action) && !slices.Contains(closerVerbs, f.Action) {
-		all = append(all, clue{text: []byte(f.Action + `"`)})
+	if isNeverEscaped(f.Action) && !f.asksForCloserVerb() {
+		all = append(all, clue{text: state.NewSearch(f.Action + `"`)})
 	}
 	if isNeverEscaped(f.Actor) {
-		all = append(all, clue{[]byte(f.Actor), []byte(`"actor_name":`), [][]byte{[]byte(`"actor":"token `), []byte(`"actor":"client `)}})
+		nameless := [][]byte{[]byte(`"actor":"token `), []byte(`"actor":"client `)}
+		all = append(all, clue{state.NewSearch(f.Actor), []byte(`"actor_name":`), nameless})
 	}
 	if isNeverEscaped(f.Target) {
-		c := clue{text: []byte(f.Target + `"`), nameMember: []byte(`"target_name":`)}
-		for _, kind := range namedKinds {
-			c.nameless = append(c.nameless, []byte(`"kind":"`+kind+`"`))
-		}
-		all = append(all, c)
+		all = append(all, newTargetClue(f.Target+`"`))
+	}
+	if isNeverEscaped(f.Search) {
+		all = append(all, newTargetClue(f.Search))
 	}
 	return all
 }
 
+func newTargetClue(text string) clue {
+	c := clue{text: state.NewSearch(text), nameMember: []byte(`"target_name":`)}
+	for _, kind := range namedKinds {
+		c.nameless = append(c.nameless, []byte(`"kind":"`+kind+`"`))
+	}
+	return c
+}
+
 func (c clue) rulesOut(line []byte) bool {
 	has := func(text []byte) bool { return bytes.Contains(line, text) }
-	return !has(c.text) && (has(c.nameMember) || !slices.ContainsFunc(c.nameless, has))
+	return !c.text.MatchesBytes(line) && (has(c.nameMember) || !slices.ContainsFunc(c.nameless, has))
 }
 
 func isNeverEscaped(text string) bool {
@@ -131,12 +147,17 @@ func (f Filter) matches(row facts) bool {
 	if !f.overlaps(row.millis(), row.millis()) || f.HideLogins && row.isLogin() {
 		return false
 	}
-	is := func(want, have string) bool { return want == "" || want == have }
-	byActor := strings.Contains(row.actors(), f.Actor) || f.Actor == row.ActorID || f.Actor == row.Client
-	byAction := (is(f.Action, row.Action) || f.Action == row.Change) && is(f.Kind, row.Kind)
-	byTarget := f.Target == "" || slices.Contains(row.targets(), f.Target)
+
+	is := func(want string, have ...string) bool {
+		return want == "" || slices.ContainsFunc(have, func(one string) bool { return fold(one) == fold(want) })
+	}
+	byActor := hasPart(row.actors(), f.Actor) || f.Actor == row.ActorID || f.Actor == row.Client
+	byAction := is(f.Action, row.Action, row.Change) && is(f.Kind, row.Kind)
+	byTarget := is(f.Target, row.targets()...) && hasPart(strings.Join(row.targets(), "\n"), f.Search)
 	return byActor && byAction && byTarget
 }
+
+func hasPart(text, part string) bool { return part == "" || strings.Contains(fold(text), fold(part)) }
 
 func (f Filter) overlaps(earliest, latest int64) bool {
 	return latest >= f.Since && (f.Until == 0 || earliest <= f.Until)

@@ -28,6 +28,11 @@ const (
 	// termIncomplete lists the rows that lack their target's name or their closer verb. Each block has it, even without
 	// rows, unless a release of format 1 or 2 has indexed it.
 	termIncomplete = "m"
+
+	// termFolded is followed by the hash of a target that has capital letters, in lower case. termUnfolded lists the rows for
+	// whose termFolded there was no room. Each block has that, even without rows, unless it has no termFolded at all.
+	termFolded   = "f"
+	termUnfolded = "u"
 )
 
 // hashedTerm returns a term of fixed length. A collision costs only a read, as each row is checked again.
@@ -118,7 +123,7 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 	defer logs.Close()
 
 	c := &command.IndexAudit{Tenant: tenant, UpTo: last}
-	terms, actors, names := postings{termIncomplete: nil}, postings{}, newNamer(v, logs)
+	terms, actors, folded, names := postings{termIncomplete: nil}, postings{}, postings{}, newNamer(v, logs)
 	first := state.AuditBlockStart(last)
 	earliest, latest := int64(math.MaxInt64), int64(0)
 	err = logs.EachRow(tenant, first, last, func(seq uint64, line []byte) bool {
@@ -126,6 +131,7 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 		terms.addHashed(row, termAction, f.Action, f.Change)
 		terms.addHashed(row, termKind, f.Kind)
 		terms.addHashed(row, termTarget, f.targets()...)
+		folded.addHashed(row, termFolded, foldCapitalized(f.targets())...)
 		terms.addHashed(row, termActorID, f.ActorID, f.Client)
 		actors[f.actors()] = append(actors[f.actors()], row)
 		if !f.isLogin() {
@@ -148,12 +154,42 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 		c.Terms = append(c.Terms, &state.AuditTerm{Term: []byte(term), Rows: terms[term]})
 	}
 	addActors(c, actors)
+	addFolded(c, folded)
 	return c, cmp.Or(err, names.err)
+}
+
+// foldCapitalized returns those of the texts that folding changes, folded.
+func foldCapitalized(texts []string) (folded []string) {
+	for _, text := range texts {
+		if lower := fold(text); lower != text {
+			folded = append(folded, lower)
+		}
+	}
+	return folded
+}
+
+// What a command keeps free for the terms that list the rows without room, and what it spends on a term beside its content.
+const reserve, framing = 8 << 10, 3
+
+// addFolded adds the folded targets while they fit into the command.
+func addFolded(c *command.IndexAudit, folded postings) {
+	room := command.MaxCommand - reserve - proto.Size(c)
+	var unfolded []uint32
+	for _, hash := range slices.Sorted(maps.Keys(folded)) {
+		term := &state.AuditTerm{Term: []byte(hash), Rows: folded[hash]}
+		if room -= proto.Size(term) + framing; room < 0 {
+			unfolded = append(unfolded, term.GetRows()...)
+		} else {
+			c.Terms = append(c.Terms, term)
+		}
+	}
+
+	slices.Sort(unfolded)
+	c.Terms = append(c.Terms, &state.AuditTerm{Term: []byte(termUnfolded), Rows: slices.Compact(unfolded)})
 }
 
 // addActors adds the actors' names while they fit into the command. The hashed terms take at most 117 KiB.
 func addActors(c *command.IndexAudit, actors postings) {
-	const reserve, framing = 8 << 10, 3
 	room := command.MaxCommand - reserve - proto.Size(c)
 	anyName := &state.AuditTerm{Term: []byte(termActor)}
 	for _, name := range slices.Sorted(maps.Keys(actors)) {

@@ -36,7 +36,8 @@ type search struct {
 // wantedTerm is a term that a filter asks for.
 type wantedTerm struct {
 	term         string
-	mayBeMissing bool // a row of format 1 can match without having it in the index
+	mayBeMissing bool   // a row of format 1 can match without having it in the index
+	folded       string // the term of a row that has the value with capital letters, or ""
 }
 
 // openSearch starts a search, which the caller must finish.
@@ -65,14 +66,21 @@ func newSearch(logs *state.AuditLogs, tenant string, f Filter, names *namer) (*s
 	}
 
 	s := &search{AuditLogs: logs, tenant: tenant, head: head, filter: f, names: names, matches: f.matcher(names)}
-	want := func(letter, value string, mayBeMissing bool) {
-		if value != "" {
-			s.terms = append(s.terms, wantedTerm{hashedTerm(letter, value), mayBeMissing && names != nil})
-		}
+	switch target := fold(f.Target); {
+	case target == "":
+	case names == nil: // it looks for an ID
+		s.terms = append(s.terms, wantedTerm{term: hashedTerm(termTarget, f.Target)})
+	default:
+		s.terms = append(s.terms, wantedTerm{hashedTerm(termTarget, target), true, hashedTerm(termFolded, target)})
 	}
-	want(termTarget, f.Target, true)
-	want(termKind, f.Kind, false)
-	want(termAction, f.Action, slices.Contains(closerVerbs, f.Action))
+
+	// Actions and kinds are in lower case, but for the ways to sign in.
+	if kind := fold(f.Kind); kind != "" && !strings.HasPrefix(kind, KindLogin+" ") {
+		s.terms = append(s.terms, wantedTerm{term: hashedTerm(termKind, kind)})
+	}
+	if f.Action != "" {
+		s.terms = append(s.terms, wantedTerm{term: hashedTerm(termAction, fold(f.Action)), mayBeMissing: names != nil && f.asksForCloserVerb()})
+	}
 	if f.HideLogins {
 		s.terms = append(s.terms, wantedTerm{term: termNoLogin})
 	}
@@ -134,6 +142,9 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 		if wanted.mayBeMissing {
 			collectIncomplete(lookUp, collect)
 		}
+		if wanted.folded != "" && !collectFolded(lookUp, wanted.folded, collect) {
+			found.SetInt64(-1)
+		}
 		rows.And(rows, found)
 		found.SetInt64(0)
 	}
@@ -141,7 +152,7 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 	if actor := s.filter.Actor; actor != "" {
 		lookUp(hashedTerm(termActorID, actor), collect)
 		lookUp(termActor, func(name []byte, listed []uint32) {
-			if len(name) == 0 || bytes.Contains(name, []byte(actor)) || strings.Contains(s.nameTerm(name), actor) {
+			if len(name) == 0 || hasPart(string(name), actor) || hasPart(s.nameTerm(name), actor) {
 				collect(nil, listed)
 			}
 		})
@@ -160,6 +171,16 @@ func (s *search) nameTerm(actors []byte) string {
 
 // termFunc gets the rest of a term after the prefix that was looked up, and its rows.
 type termFunc = func(rest []byte, listed []uint32)
+
+// collectFolded passes on the rows of a block that may have a target in other letter case. It reports false if the index cannot tell.
+func collectFolded(lookUp func(prefix string, fn termFunc), term string, collect termFunc) (isKnown bool) {
+	lookUp(termUnfolded, func(_ []byte, listed []uint32) {
+		isKnown = true
+		collect(nil, listed)
+	})
+	lookUp(term, collect)
+	return isKnown
+}
 
 // collectIncomplete passes on the rows of a block whose target's name or closer verb may be missing in its index.
 func collectIncomplete(lookUp func(prefix string, fn termFunc), collect termFunc) {

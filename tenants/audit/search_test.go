@@ -59,7 +59,7 @@ func (n *logNode) write(tenant string, count int) {
 			"actor": fmt.Sprint("user <ä>", i%301, "."), "actor_id": fmt.Sprint("id", i%301), "client": fmt.Sprint("c", i%97),
 			"action": []string{"create", "update"}[i%2], "kind": []string{"client", "login", "login by NTLM"}[i%3],
 			"target": fmt.Sprint("t", i%500), "user": fmt.Sprint("t", i%499),
-			"actor_name": fmt.Sprint("ops-", i%89), "target_name": fmt.Sprint("t", i%487), "change": []string{"", "delete"}[i%5/4],
+			"actor_name": fmt.Sprint("ops-", i%89), "target_name": fmt.Sprint("T", i%487), "change": []string{"", "delete"}[i%5/4],
 		})
 	}
 	for part := range slices.Chunk(rows, 100) {
@@ -124,6 +124,7 @@ func TestTheIndexNeverChangesAResult(t *testing.T) {
 	filters := []audit.Filter{
 		{}, target, {Actor: "<ä>30"}, {Actor: "id5"}, {Actor: "c9", Action: "update"}, {Kind: "login", Target: "t8"},
 		{Actor: "ops-8"}, {Action: "delete"}, {HideLogins: true}, {Since: start + 11_000, Until: start + 21_000},
+		{Target: "T7"}, {Actor: "<Ä>30"}, {Search: "T48"}, {Kind: "Login by ntlm", Action: "UPDATE"},
 	}
 
 	n.write("acme", 2200)
@@ -173,7 +174,7 @@ func TestABlockOfLongAndDifferentNamesFitsOneCommand(t *testing.T) {
 	n := newLogNode(t)
 	for i := range state.AuditBlockRows {
 		const form = `{"actor":"%0250[1]d","actor_id":"i%[1]d","client":"c%[1]d","action":"%[1]d","kind":"%[1]d","target":"t%[1]d",` +
-			`"user":"%[1]d","target_name":"n%[1]d","change":"update"}`
+			`"user":"%[1]d","target_name":"N%[1]d","change":"update"}`
 		n.MustPropose(t, &command.AppendAudit{Tenant: "acme", Rows: [][]byte{fmt.Appendf(nil, form, i)}})
 	}
 	n.indexer.Propose = func(ctx context.Context, c command.Command) (command.Result, error) {
@@ -181,5 +182,5 @@ func TestABlockOfLongAndDifferentNamesFitsOneCommand(t *testing.T) {
 		return n.Propose(ctx, c)
 	}
 	n.index()
-	n.assertSameAsScan("indexed", audit.Filter{Actor: "0007"})
+	n.assertSameAsScan("indexed", audit.Filter{Actor: "0007"}, audit.Filter{Target: "n7"})
 }

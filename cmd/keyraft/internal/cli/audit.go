@@ -34,6 +34,7 @@ var auditFilters = []struct{ name, help string }{
 	{"action", "create, update, delete, approve, purge, refuse, lock …"},
 	{"kind", "kind of target: client, user, key manager …"},
 	{"target", "name or id of the target, or of whom it belongs to"},
+	{"search", "any part of that name or id"},
 }
 
 func addAuditFilters(cmd *cobra.Command) {
