@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // maxAgentEnd is the latest end of an agent: the year 2200, in Unix seconds. It catches times in milliseconds.
@@ -36,7 +37,7 @@ func (s *AgentSettings) check(isNew bool, now int64) error {
 	}
 	startsExpired := isNew && s.ExpiresAt <= now
 	if s.ExpiresAt <= 0 || s.ExpiresAt > maxAgentEnd || startsExpired {
-		return fieldErrorf("expires_at", "a time in the future is needed, in Unix seconds or as in 2030-01-31T12:00:00Z")
+		return fieldErrorf("expires_at", "a time in the future is needed; %s", wording.TimeForms("expires_at"))
 	}
 	return nil
 }
@@ -59,6 +60,23 @@ func (r *Registration) withAgentGrants() *Registration {
 		d.GrantTypes = append(d.GrantTypes, agentGrants()...)
 	}
 	return &d
+}
+
+// FollowRedirects gives an agent the code flow with its first redirect URI, as a new one gets it. old is the stored client.
+func (r *Registration) FollowRedirects(old *state.Client) {
+	const code, refresh = string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)
+	isFirst := len(old.GetRedirectUris()) == 0 && len(r.RedirectURIs) > 0
+	if agent := old.GetAgent(); agent == nil || agent.Parent() != "" || !isFirst || slices.Contains(r.GrantTypes, code) {
+		return
+	}
+
+	r.GrantTypes = append(slices.Clip(r.GrantTypes), code)
+	if !slices.Contains(r.GrantTypes, refresh) {
+		r.GrantTypes = append(r.GrantTypes, refresh)
+	}
+	if len(r.ResponseTypes) == 0 {
+		r.ResponseTypes = nil // the default follows the grants
+	}
 }
 
 // PutAgent creates an agent if old is nil. Otherwise it changes the agent old, or makes the client old an agent.

@@ -18,7 +18,7 @@ func (r *Registration) checkExchange() error {
 		{"token_exchange_impersonation", r.ExchangeImpersonation},
 	} {
 		if m.set && !canExchange {
-			return fieldErrorf(m.field, "requires the grant type %s; add it to grant_types, or omit this field", oauth.GrantTokenExchange)
+			return fieldErrorf(m.field, "requires the grant type %s; add it to grant_types, or leave this out", oauth.GrantTokenExchange)
 		}
 	}
 	if len(r.ExchangeSubjects) > 0 && r.AuthMethod == string(oauth.AuthNone) {

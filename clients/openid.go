@@ -211,7 +211,7 @@ func (r *Registration) checkAlgs() error {
 func (r *Registration) checkEncryption() error {
 	switch {
 	case r.AccessTokenEncryptedAlg != "" && r.AccessTokenFormat == formatOpaque:
-		return fieldErrorf("access_token_encrypted_response_alg", "opaque tokens can't be encrypted; omit this field or access_token_format")
+		return fieldErrorf("access_token_encrypted_response_alg", "opaque tokens can't be encrypted; leave this out, or change access_token_format")
 	case r.AccessTokenEncryptedFor != "" && r.AccessTokenEncryptedAlg == "":
 		return fieldErrorf("access_token_encrypted_for", "it needs an access_token_encrypted_response_alg")
 	}

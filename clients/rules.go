@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 const (
@@ -295,7 +296,7 @@ func (r *Registration) checkTokens() error {
 		return fieldErrorf("default_scopes", "a list of at most 256 different names of scopes")
 	}
 	if g := r.RefreshGrace; g != nil && (*g < 0 || *g > maxGrace) {
-		return fieldErrorf("refresh_grace", "0 to %d seconds, as a number or such as \"10s\"; leave it out for the default", maxGrace)
+		return fieldErrorf("refresh_grace", "at most %s; leave it out for the default", wording.Duration(maxGrace))
 	}
 
 	for _, m := range [...]struct {
@@ -317,7 +318,7 @@ func (r *Registration) checkTokens() error {
 			continue // checkTenantPolicy decides
 		}
 		if m.value != nil && (*m.value < 1 || *m.value > m.limit) {
-			return fieldErrorf(m.field, "1 to %d seconds, as a number or such as \"10m\"; leave it out for the default", m.limit)
+			return fieldErrorf(m.field, "from 1 second to %s; leave it out for the default", wording.Duration(int64(m.limit)))
 		}
 	}
 	return nil

@@ -135,7 +135,7 @@ func checkImported(method string, imported Secret) error {
 	case imported.SHA256 == "":
 		isInvisible := func(r rune) bool { return r <= ' ' || r > '~' }
 		if len(imported.Text) < minSecret || len(imported.Text) > maxSecret || strings.ContainsFunc(imported.Text, isInvisible) {
-			return fieldErrorf(field, "must be %d to %d visible ASCII characters and machine-generated; omit it to generate a secret", minSecret, maxSecret)
+			return fieldErrorf(field, "must be %d to %d visible ASCII characters and machine-generated; leave it out to generate a secret", minSecret, maxSecret)
 		}
 	case imported.Text != "":
 		return fieldErrorf(field, "client_secret is given too; keep one of them")

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // SecretChange describes the secrets that a client should have (ADR 4). Its zero value changes nothing. Unless it
@@ -44,7 +45,8 @@ const maxSecretEnd = 7_258_118_400
 // SecretExpiry returns the end of the client's current secret in Unix seconds, or 0 if there is none.
 func SecretExpiry(c *state.Client) int64 { return c.CurrentSecret().GetExpiresAt() / 1000 }
 
-var errSecretEnd = fieldErrorf("client_secret_expires_at", "a time in the future is needed, in Unix seconds or as in 2030-01-31T12:00:00Z")
+var errSecretEnd = fieldErrorf("client_secret_expires_at", "a time in the future is needed; %s",
+	wording.TimeForms("client_secret_expires_at"))
 
 // check validates the change for the client c, which will use method. now is in Unix seconds. A new client may bring
 // a secret that has expired, so that an import does not revive it.

@@ -23,7 +23,7 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 		{"refresh_token_lifetime", c.GetRefreshTokenLifetime(), old.GetRefreshTokenLifetime()},
 	} {
 		if m.now == state.Never && m.was != state.Never && !t.GetSettings().GetAllowNeverExpires() {
-			return fieldErrorf(m.field, "%d means that tokens never expire, which the cluster's operator has not allowed for this tenant (allow_never_expires); set a lifetime in seconds, or leave it out for the default", NeverExpires)
+			return fieldErrorf(m.field, "%d means that tokens never expire, which the cluster's operator has not allowed for this tenant (allow_never_expires); give a lifetime, or leave it out for the default", NeverExpires)
 		}
 	}
 

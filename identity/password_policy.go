@@ -81,7 +81,7 @@ func FoldPolicy(p *state.PasswordPolicy) error {
 		{"lockout_window", p.GetWindow(), leastSpan, mostSpan}, {"lockout_time", p.GetLock(), leastSpan, mostSpan},
 	} {
 		if m.value != 0 && (m.value < m.least || m.value > m.most) {
-			return validation.Errorf(m.field, "%d to %d are allowed; null is the default", m.least, m.most)
+			return validation.Errorf(m.field, "%d to %d are allowed; clear it for the default", m.least, m.most)
 		}
 	}
 	if minLength, maxLength := p.GetMinLength(), p.GetMaxLength(); maxLength != 0 && maxLength < minLength {

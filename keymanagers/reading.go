@@ -7,6 +7,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
@@ -73,7 +74,8 @@ func (r *Registry) CheckReading(m *state.KeyManager) error {
 	case !m.NamesUsers() && len(m.GetUserClaims()) > 1:
 		return validation.Errorf("user_claims", "either names of claims, or only %s", state.NoUserClaims)
 	case m.GetFixedTokenLifetime() > m.TokenLifetime():
-		return validation.Errorf("fixed_token_lifetime", "at most max_token_lifetime, which is %d seconds; raise that too", m.TokenLifetime())
+		return validation.Errorf("fixed_token_lifetime", "at most max_token_lifetime, which is %s; raise that too",
+			wording.Duration(m.TokenLifetime()))
 	}
 	return nil
 }

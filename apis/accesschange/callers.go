@@ -35,6 +35,8 @@ type Access struct {
 	KeyType     string `json:"key_type,omitempty"`
 	StartedBy   string `json:"started_by,omitempty"`
 
+	SelfRegistered bool `json:"self_registered,omitempty"` // and not approved, so nobody has checked its name
+
 	Scopes     []string `json:"scopes"`
 	UserScopes []string `json:"user_scopes"`
 	Plan       string   `json:"plan,omitempty"`
@@ -204,6 +206,7 @@ func (r *Roster) identify(holder string, c caller) Access {
 		if client := v.Client(r.tenant, c.client.ID); c.client.KeyManager == 0 {
 			row.Name = cmp.Or(row.Name, client.GetName())
 			row.StartedBy = client.GetAgent().Parent()
+			row.SelfRegistered = client.GetSelfRegistered() && !client.IsApproved()
 			owner = cmp.Or(owner, client.GetAgent().GetOwner())
 		}
 	}

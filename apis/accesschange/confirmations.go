@@ -56,6 +56,7 @@ const (
 	scopeOpens       = "scope_opens"
 	signUpOpens      = "sign_up_opens"
 	purged           = "purged"
+	purgedForRoom    = "purged_for_room"
 )
 
 const (
@@ -89,6 +90,7 @@ var meanings = map[string]struct{ effect, detail string }{
 
 	DiscardsDraft: {destruction, "this discards the developer's draft of {record}, which changes {about}"},
 	purged:        {destruction, "{record} is erased, which cannot be undone"},
+	purgedForRoom: {destruction, "the owner has no room for another application, so {record} is erased from the bin"},
 	Pruned:        {destruction, "the plan deletes {count} of the cluster's objects"},
 }
 

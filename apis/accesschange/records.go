@@ -1,11 +1,13 @@
 package accesschange
 
 import (
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/signup"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // confirmRecords adds what needs a yes although it changes no caller's rights at an API.
@@ -15,6 +17,8 @@ func (x *comparison) confirmRecords(written []subject) error {
 		switch {
 		case s.api != "" && s.holder == "":
 			err = x.confirmFreedPaths(s.api)
+		case s.api == "" && s.holder != "":
+			err = x.confirmRoomFor(s.holder)
 		case s.scope != "":
 			x.confirmOpenedScope(s.scope)
 			x.confirmEndedScope(s.scope)
@@ -38,6 +42,33 @@ func (x *comparison) confirmRecords(written []subject) error {
 		x.confirmIssuers()
 	}
 	return nil
+}
+
+// confirmRoomFor lists the deleted applications that a new one has pushed out of the bin.
+func (x *comparison) confirmRoomFor(holder string) error {
+	_, id := subscription.ApplicationIn(holder)
+	old, errOld := x.before.v.Application(x.tenant, id)
+	app, err := x.after.v.Application(x.tenant, id)
+	if old != nil || app.GetOwner() == "" {
+		return errors.Join(errOld, err)
+	}
+
+	before, errBefore := x.before.v.BinnedApplicationsOf(x.tenant, app.GetOwner())
+	after, errAfter := x.after.v.BinnedApplicationsOf(x.tenant, app.GetOwner())
+	for _, gone := range before {
+		if slices.Contains(after, gone) {
+			continue
+		}
+		e, errEntry := x.before.v.BinEntry(x.tenant, state.BinApplication, gone)
+		undeleted, errUndeleted := x.after.v.Application(x.tenant, gone)
+		if err := errors.Join(errEntry, errUndeleted); err != nil {
+			return err
+		}
+		if undeleted == nil {
+			x.confirm(Confirmation{Reason: purgedForRoom, Kind: state.BinApplication, Name: e.GetName()})
+		}
+	}
+	return errors.Join(errOld, errBefore, errAfter)
 }
 
 func (x *comparison) confirmProvider(name string) {

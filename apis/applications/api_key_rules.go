@@ -163,7 +163,7 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 	case in.KeyType != "" && in.KeyType != Production && in.KeyType != Sandbox:
 		return nil, validation.Errorf("key_type", "%s or %s", Production, Sandbox)
 	case in.Lifetime < 0 || in.Lifetime > state.Never:
-		return nil, validation.Errorf("expires_in", "give up to a hundred years in seconds, or leave it out for a key that never expires")
+		return nil, validation.Errorf("expires_in", "give up to a hundred years, or leave it out for a key that never expires")
 	}
 	networks, err := parseNetworks(in.Networks)
 	if err != nil {

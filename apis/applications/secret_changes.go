@@ -59,7 +59,7 @@ func (s *Service) AddSecret(
 	ctx context.Context, v *state.View, dev *Developer, application, id string, life time.Duration, keep *time.Duration,
 ) (*Key, error) {
 	if life < 0 || life > maxSecretLifetime {
-		return nil, validation.Errorf("expires_in", "seconds, at most ten years; 0: it doesn't expire")
+		return nil, validation.Errorf("expires_in", "at most ten years; leave it out for a secret that never expires")
 	}
 	r, err := s.loadKeyToChange(v, dev, application, id)
 	if err != nil {

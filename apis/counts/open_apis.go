@@ -12,6 +12,7 @@ import (
 // OpenAPIUsage is the JSON form of what an application has used of an API that needs no subscription.
 type OpenAPIUsage struct {
 	API        string `json:"api"`
+	Title      string `json:"api_title,omitempty"`
 	Deprecated bool   `json:"api_deprecated,omitempty"`
 	SunsetAt   int64  `json:"api_sunset_at,omitempty"`
 	SubscriptionUsage
@@ -60,7 +61,7 @@ func (s *Service) ReadAtOpenAPIs(ctx context.Context, v *state.View, q *Query) (
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, OpenAPIUsage{name, api.IsDeprecated(), api.GetSunsetAt(), usage.SubscriptionUsage})
+		all = append(all, OpenAPIUsage{name, api.VersionedTitle(), api.IsDeprecated(), api.GetSunsetAt(), usage.SubscriptionUsage})
 	}
 	return all, nil
 }

@@ -136,12 +136,14 @@ paths:
       parameters:
         - {name: unowned, in: query, schema: {type: boolean}, description: "With an administrator's access token: it gets no owner, as with an admin token"}
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: '#/components/schemas/ApplicationMembers'}
       responses:
+        '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: Created
           headers: *etag-and-location
@@ -743,6 +745,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Limit'
         - $ref: 'common.yaml#/components/parameters/Cursor'
         - $ref: 'common.yaml#/components/parameters/Search'
+        - {name: key_type, in: query, description: Only the APIs that admit an API key of this type, schema: {type: string, enum: [PRODUCTION, SANDBOX]}}
       responses:
         '200':
           description: The list
@@ -948,6 +951,7 @@ components:
             required: [name, scopes]
             properties:
               name: {type: string}
+              title: {type: string, description: With its version}
               context: {type: string}
               scopes: {type: array, items: {type: string}, description: Scopes of the API that the application may have}
         next_cursor: {type: string}

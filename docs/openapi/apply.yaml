@@ -236,7 +236,7 @@ components:
         reason:
           type: string
           description: Later releases may add more, so show `detail` for one that you do not know
-          enum: [callers_lose, too_many_callers, tokens_end, issuer_tokens_end, issuer_is_managed, hops_end, secret_ends, roles_by_name_end, cuts_off_accounts, callers_gain, api_opens, operation_opens, operation_public, backend_widens, path_opens, path_opens_later, scope_opens, sign_up_opens, in_bin, discards_draft, purged, pruned]
+          enum: [callers_lose, too_many_callers, tokens_end, issuer_tokens_end, issuer_is_managed, hops_end, secret_ends, roles_by_name_end, cuts_off_accounts, callers_gain, api_opens, operation_opens, operation_public, backend_widens, path_opens, path_opens_later, scope_opens, sign_up_opens, in_bin, discards_draft, purged, purged_for_room, pruned]
         tenant: {$ref: '#/components/schemas/AccessChange/properties/tenant'}
         kind: {type: string, description: 'Of the record concerned, such as `api` or `identity-provider`'}
         name: {type: string, description: 'Of that record. Without it, the entry stands for those that the caller may not see, or for those after the first 20'}

@@ -412,6 +412,7 @@ components:
       properties:
         <<: *usage-fields
         api: {type: string}
+        api_title: {type: string, description: 'Its title and version, if it has a title'}
     RecentUsageList:
       type: object
       required: [items]
@@ -463,6 +464,7 @@ components:
       properties:
         <<: *subscription-usage-fields
         api: {type: string}
+        api_title: {$ref: '#/components/schemas/RecentUsage/properties/api_title'}
         api_deprecated: {type: boolean}
         api_sunset_at: {type: integer, format: int64, description: 'From when the API refuses every call, in Unix seconds'}
     OpenAPIUsageList:

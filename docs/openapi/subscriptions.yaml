@@ -407,6 +407,7 @@ components:
         client_id: {type: string}
         key_manager: {type: string}
         started_by: {type: string, description: The agent that has started this one}
+        self_registered: {type: boolean, description: 'The client has registered itself and is not approved, so nobody has checked its name'}
         api_key: {type: string, description: The ID of an API key}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that count in a token for itself"}
@@ -415,7 +416,7 @@ components:
         granted_by: {type: string, enum: [approver, rule, open, public, hop], description: "`rule` is the API's self-service, and `open` means that it needs no subscription"}
         approved_by: {type: string, description: As the audit log names her}
         granted_at: {type: integer, format: int64}
-        last_used_at: {type: integer, format: int64, description: 'The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type'}
+        last_used_at: {type: integer, format: int64, description: 'The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type. An API key or a built-in client that was never used has none, and an API key has none later than its own last use'}
         last_used_within:
           type: string
           enum: [hour, day, month, never, unknown]
@@ -507,7 +508,7 @@ components:
       properties:
         api: {type: string, description: Required}
         application: {type: string, description: 'The ID of an application of the tenant, or of one that is shared with it'}
-        application_name: {type: string, description: 'Instead of `application`: a name that exactly one application of the tenant has'}
+        application_name: {type: string, description: 'Instead of `application`: a name that exactly one application of the tenant has. Letter case counts only if several have it'}
         client_id: {type: string, description: Instead of an application}
         key_manager: {type: string, description: Of the client. The default is the built-in one}
         state: {type: string, enum: [requested, active, blocked], description: 'The default is active. A block that names neither a key type nor scopes grants nothing once it is lifted'}

@@ -47,7 +47,7 @@ func (v *View) APINames(tenant, audience string) (names []string) {
 
 // FindAPIs runs q on the names and contexts of a tenant's APIs. Shorter names come first.
 func (v *View) FindAPIs(tenant string, q Query) (found []*API, next string, err error) {
-	return findRows[API](v, tableAPIs, tenant, q, q.Search.inFields(&API{}, "name", "context"))
+	return findRows[API](v, tableAPIs, tenant, q, q.Search.inFields(&API{}, "name", "context", "title"))
 }
 
 // FindAPIsInNameOrder is FindAPIs in alphabetical order.

@@ -233,15 +233,26 @@ func (v *View) IsClientLostSince(e *BinEntry, owner string) bool {
 }
 
 // BinnedApplicationsOf returns the IDs of an owner's deleted applications, the oldest deletion first.
-func (b *Batch) BinnedApplicationsOf(tenant, owner string) (ids []string) {
+func (b *Batch) BinnedApplicationsOf(tenant, owner string) []string {
+	ids, err := scanBinnedApplications(b.w.Scan, tenant, owner)
+	abortOn(err)
+	return ids
+}
+
+// BinnedApplicationsOf is like that of a Batch. It reads from disk.
+func (v *View) BinnedApplicationsOf(tenant, owner string) ([]string, error) {
+	return scanBinnedApplications(v.db.Scan, tenant, owner)
+}
+
+func scanBinnedApplications(scan scanner, tenant, owner string) (ids []string, err error) {
 	prefix := storage.Key(tableBinByOwner, tenant, owner)
-	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+	err = scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 		_, rest, _ := storage.CutUint64(key[len(prefix):])
 		id, _, _ := storage.CutString(rest)
 		ids = append(ids, id)
 		return nil
-	}))
-	return ids
+	})
+	return ids, err
 }
 
 func (e *BinEntry) ownerKey() []byte {

@@ -44,7 +44,7 @@ var confirmedRoutes = []string{
 	"DELETE /admin/v1/identity-providers/{id}", "PUT /admin/v1/trusted-issuers/{id}", "PATCH /admin/v1/trusted-issuers/{id}",
 	"PUT /admin/v1/webhooks/{id}", "PATCH /admin/v1/webhooks/{id}", "POST /admin/v1/webhooks/{id}/secret",
 	"POST /admin/v1/clients/{id}/secret", "POST /devportal/v1/applications/{id}/keys/{key}/secrets", "POST /admin/v1/tenants",
-	"DELETE /admin/v1/users/{id}", "DELETE /admin/v1/bin/{id}", "DELETE /devportal/v1/bin/{id}",
+	"DELETE /admin/v1/users/{id}", "DELETE /admin/v1/bin/{id}", "DELETE /devportal/v1/bin/{id}", "POST /devportal/v1/applications",
 }
 
 func changesAccess(method, path string) bool {

@@ -44,6 +44,9 @@ func (a *api) getAccessReport(r *request) error {
 	if err != nil {
 		return err
 	}
+	if err := a.narrowLastUses(r, report.Items); err != nil {
+		return err
+	}
 
 	if format != "csv" {
 		return r.writeJSON(fasthttp.StatusOK, report)

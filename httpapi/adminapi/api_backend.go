@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // maxClaimHeaders limits the claims of one API, because many servers take only 100 headers.
@@ -98,7 +99,7 @@ func (b *apiBody) checkBackendSettings() error {
 		return err
 	}
 	if b.BackendTimeout < 0 || b.BackendTimeout > maxBackendTimeout {
-		return invalidField("backend_timeout", "whole seconds up to a day, such as 30 or 5m; leave it out for ten minutes")
+		return invalidField("backend_timeout", "whole seconds, at most a day; leave it out for ten minutes; %s", wording.DurationForms("backend_timeout"))
 	}
 
 	if strings.EqualFold(b.TokenHeader, "Authorization") { // it always counts

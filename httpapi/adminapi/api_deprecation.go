@@ -30,7 +30,8 @@ func deprecationSettingsOf(s *state.API) deprecationSettings {
 // checkDeprecation validates the members, and notes since when the API is deprecated. old is the stored API, or nil.
 func (d *deprecationSettings) checkDeprecation(old *state.API, now time.Time) error {
 	if d.SunsetAt != 0 && (d.SunsetAt < earliestSunset || d.SunsetAt > latestSunset) {
-		return invalidField("sunset_at", "a time in seconds since 1970, such as %d", now.AddDate(0, 6, 0).Unix())
+		return invalidField("sunset_at", "this time is out of range; the option sunset_at takes seconds since 1970, such as %d",
+			now.AddDate(0, 6, 0).Unix())
 	}
 	if d.SunsetAt != 0 && !d.Deprecated {
 		return invalidField("sunset_at", "only a deprecated API has a sunset; deprecate it too, or remove the sunset")

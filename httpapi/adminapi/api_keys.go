@@ -100,7 +100,7 @@ func (r *request) findAPIKey(t *tokens.Target) error {
 		field = "token"
 	}
 	if t.IssuedBefore != 0 {
-		return invalidField("issued_before", "an API key can only be revoked completely; omit this field")
+		return invalidField("issued_before", "an API key can only be revoked completely; give no time")
 	}
 
 	if r.isAPIKey(id) {

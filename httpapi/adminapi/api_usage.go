@@ -182,7 +182,8 @@ func (a *api) getAPIUsage(r *request) error {
 
 // recentUsage is the JSON form of an API's last 24 hours.
 type recentUsage struct {
-	API string `json:"api"`
+	API   string `json:"api"`
+	Title string `json:"api_title,omitempty"`
 	counts.Sum
 }
 
@@ -197,6 +198,7 @@ func (a *api) listRecentUsage(r *request) error {
 		rows := make([]recentUsage, len(apis))
 		for i, api := range apis {
 			rows[i].API = api.GetName()
+			rows[i].Title = api.VersionedTitle()
 			if !r.caller.IsAdmin() && !r.view.ActsAs(r.tenant, r.caller.AsOwner(), api.GetOwner()) {
 				continue
 			}

@@ -198,6 +198,9 @@ func (r *request) patchedClient(old *clients.Registration, patch map[string]json
 	}
 	*into = body.Registration
 	into.ChooseMethodBy(patch)
+	if patch["grant_types"] == nil {
+		into.FollowRedirects(r.view.Client(r.tenant, old.ClientID))
+	}
 	into.Author.Name = audit.ActorOf(r.ctx)
 	return into.ApproveBy(patch)
 }

@@ -73,8 +73,9 @@ func (r *request) setFormerKeysUntil(s *state.TenantSettings, field string, raw 
 	ahead := r.now().Unix() < until && until <= r.now().Add(maxSwitchOver).Unix()
 	unchanged := until != 0 && until == s.GetFormerKeysUntil()
 	if raw != nil && !ahead && !unchanged {
-		return invalidField(field, "give a time within the next two years, such as %s or in seconds since 1970; "+
-			"to end it now, set former_keys to null", r.now().AddDate(0, 1, 0).UTC().Truncate(time.Hour).Format(time.RFC3339))
+		example := r.now().AddDate(0, 1, 0).UTC().Truncate(time.Hour).Format(time.RFC3339)
+		return invalidField(field, "give a time within the next two years, or remove former_keys to end it now; "+
+			"the option %s takes a time such as %s or seconds since 1970", field, example)
 	}
 	s.FormerKeysUntil = until
 	return nil

@@ -85,7 +85,7 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 // may be valid.
 func (r *request) findSession(n *resolvedTarget, t *tokens.Target) (err error) {
 	if t.IssuedBefore != 0 {
-		return invalidField("issued_before", "a session can only be ended completely; omit this field")
+		return invalidField("issued_before", "a session can only be ended completely; give no time")
 	}
 	n.session, err = r.view.Session(r.tenant, t.Session)
 	switch {

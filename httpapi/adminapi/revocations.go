@@ -267,7 +267,7 @@ func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target
 	k := r.view.SigningKey(r.tenant, t.KeyID)
 	signs := t.KeyID != "" && k != nil && k.GetStatus() == "active"
 	if signs && t.IssuedBefore != 0 {
-		return tokens.Revoked{}, invalidField("issued_before", "an active signing key can only be revoked completely; omit this field")
+		return tokens.Revoked{}, invalidField("issued_before", "an active signing key can only be revoked completely; give no time")
 	}
 
 	done, err := a.Revoker.RevokeTargets(ctx, r.view, r.tenant, all)

@@ -83,7 +83,7 @@ func (a *api) confirmBackup(r *request) error {
 	}
 	switch cluster := r.view.Cluster(); {
 	case in.TakenAt <= 0 || in.TakenAt > a.Now().Add(time.Minute).Unix():
-		return invalidField("taken_at", "must be the time of the snapshot in Unix seconds, and not in the future")
+		return invalidField("taken_at", "must be the time of the snapshot, and not in the future; the option taken_at takes Unix seconds")
 	case len(in.Location) > 2048:
 		return invalidField("location", "may have at most 2048 bytes")
 	case in.Bytes < 0:

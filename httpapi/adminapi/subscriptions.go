@@ -206,32 +206,38 @@ func (a *api) createSubscription(r *request) error {
 	return err
 }
 
-// findApplicationNamed returns the ID of the tenant's one application of that name. Developers choose these names, so it never
-// picks among several.
-func (r *request) findApplicationNamed(name string) (id string, err error) {
+// findApplicationNamed returns the ID of the tenant's one application of that name, or else of the one that has it in other letter
+// case. Developers choose these names, so it never picks among several.
+func (r *request) findApplicationNamed(name string) (string, error) {
+	var exact, similar []string
 	for query := (state.Query{Limit: 1000, Search: state.NewSearch(name)}); ; {
 		page, next, err := r.view.FindApplications(r.tenant, query)
 		if err != nil {
 			return "", err
 		}
 		for _, app := range page {
-			if app.GetName() != name {
-				continue
+			if app.GetName() == name {
+				exact = append(exact, app.GetId())
+			} else if strings.EqualFold(app.GetName(), name) {
+				similar = append(similar, app.GetId())
 			}
-			if id != "" {
-				return "", invalidField("application_name", "several applications have this name; ask the developer for the ID of hers")
-			}
-			id = app.GetId()
 		}
 		if query.After = next; next == "" {
 			break
 		}
 	}
 
-	if id == "" {
-		return "", invalidField("application_name", "no application has exactly this name; check it, or give the application's ID")
+	found := exact
+	if len(found) == 0 {
+		found = similar
 	}
-	return id, nil
+	switch len(found) {
+	case 0:
+		return "", invalidField("application_name", "no application has exactly this name; check it, or give the application's ID")
+	case 1:
+		return found[0], nil
+	}
+	return "", invalidField("application_name", "several applications have this name; ask the developer for the ID of hers")
 }
 
 // checkStandsAlone refuses a client for which an application or another agent subscribes.

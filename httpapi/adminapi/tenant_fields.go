@@ -195,7 +195,7 @@ func (r *request) patchBranding(t *state.Tenant, raw json.RawMessage) error {
 	}
 	patch := map[string]json.RawMessage{}
 	if json.Unmarshal(raw, &patch) != nil {
-		return invalidField("branding", "must be an object, or null for the default branding")
+		return invalidField("branding", "must be an object; clear it for the default branding")
 	}
 	var next branding
 	if err := r.decodePatched(brandingOf(t.GetBranding()), patch, &next); err != nil {

@@ -118,7 +118,7 @@ func setOutageBound(s *state.TenantSettings, field string, raw json.RawMessage) 
 		return err
 	}
 	if s.GetOutageBound() > state.MaxOutageBound {
-		return invalidField(field, "at most 24h; null turns outage mode off")
+		return invalidField(field, "at most 24 hours; clear it to turn outage mode off")
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func sessionSetter(put func(*state.TenantSettings, int64)) setter {
 			return err
 		}
 		if seconds > state.MaxSessionLifetime {
-			return invalidField(field, "at most 3650 days; null is the default")
+			return invalidField(field, "at most 3650 days; clear it for the default")
 		}
 		put(s, seconds)
 		return nil
@@ -183,7 +183,7 @@ func durationSetter(put func(*state.TenantSettings, *int64), least int64) setter
 		}
 		n := int64(d / time.Second)
 		if n < least || d%time.Second != 0 {
-			return invalidField(field, "whole seconds are needed; null is the default")
+			return invalidField(field, "whole seconds are needed; clear it for the default")
 		}
 		put(s, &n)
 		return nil
@@ -217,7 +217,7 @@ func checkFiniteLifetimes(s *state.TenantSettings) error {
 		{"refresh_token_lifetime", s.GetRefreshTokenLifetime()},
 	} {
 		if m.life == state.Never {
-			return invalidField(m.field, "-1 is a token that never expires, for which the cluster's operator must set allow_never_expires; name a lifetime in seconds, or null for the default")
+			return invalidField(m.field, "-1 is a token that never expires, for which the cluster's operator must set allow_never_expires; give a lifetime, or clear it for the default")
 		}
 	}
 	return nil

@@ -69,7 +69,7 @@ func (a *api) createTenantToken(r *request) error {
 		return err
 	}
 	if len(in.TTL) > 0 && ttl < time.Second {
-		return invalidField("ttl", "must be at least one second; omit it for a token that never expires")
+		return invalidField("ttl", "must be at least one second; leave it out for a token that never expires")
 	}
 	tenant, err := r.tokensTenant()
 	if err != nil {

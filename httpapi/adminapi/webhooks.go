@@ -284,7 +284,7 @@ func (a *api) replayWebhook(r *request) error {
 	}
 	if in.Since != nil {
 		if *in.Since < 0 || *in.Since > a.Now().Add(time.Minute).Unix() {
-			return invalidField("since", "give a time that is not in the future, in seconds since 1970")
+			return invalidField("since", "give a time that is not in the future; the option since takes seconds since 1970")
 		}
 		if in.FromSeq, err = webhooks.FindSeq(r.view, r.tenant, time.Unix(*in.Since, 0)); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -15,6 +16,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens/gatewayform"
 )
 
@@ -29,7 +32,7 @@ const deliveryTimeout = 2 * time.Second
 func (a *api) apiKeyEndpoints() []endpoint {
 	wait := []string{"wait", "timeout"}
 	return []endpoint{
-		{method: "GET", path: applicationPath + "/apis", query: []string{"limit", "cursor", "search"}, serve: a.listAPIs},
+		{method: "GET", path: applicationPath + "/apis", query: []string{"limit", "cursor", "search", "key_type"}, serve: a.listAPIs},
 		{method: "GET", path: apiKeysPath, serve: a.listAPIKeys},
 		{method: "POST", path: apiKeysPath, query: wait, waitsForGateways: true, counts: creation, serve: a.createAPIKey},
 		{method: "GET", path: apiKeyPath, serve: a.getAPIKey},
@@ -41,6 +44,7 @@ func (a *api) apiKeyEndpoints() []endpoint {
 // apiLine is the JSON form of an API for which an application may have keys.
 type apiLine struct {
 	Name    string   `json:"name"`
+	Title   string   `json:"title,omitempty"`
 	Context string   `json:"context,omitempty"`
 	Scopes  []string `json:"scopes"`
 }
@@ -50,13 +54,21 @@ func (a *api) listAPIs(r *request) error {
 	if err != nil {
 		return err
 	}
+
+	types := map[string][]bool{"": {false, true}, subscription.Production: {false}, subscription.Sandbox: {true}}[r.query.Get("key_type")]
+	if types == nil {
+		return validation.Errorf("key_type", "must be PRODUCTION or SANDBOX")
+	}
+	// findType returns the place in types of the first that the API admits, or -1.
+	findType := func(api *state.API) int {
+		return slices.IndexFunc(types, func(isSandbox bool) bool { return applicant.CheckAPI(api, isSandbox) == nil })
+	}
+
 	list := access.Listing[*state.API]{
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.developer.Tenant, q) },
 		Cursor: (*state.API).GetName,
-		Names:  func(row *state.API) []string { return []string{row.GetName()} },
-		Filter: func(row *state.API) bool {
-			return applicant.CheckAPI(row, false) == nil || applicant.CheckAPI(row, true) == nil
-		},
+		Names:  func(row *state.API) []string { return []string{row.GetName(), row.GetTitle()} },
+		Filter: func(row *state.API) bool { return findType(row) >= 0 && !row.HasEnded(a.Callers.Now().Unix()) },
 	}
 	found, err := list.QueryPage(r.view, a.Cursors, "apis/"+r.developer.Tenant+"/"+r.applicationID(), r.query)
 	if err != nil {
@@ -64,11 +76,12 @@ func (a *api) listAPIs(r *request) error {
 	}
 	p := access.Page[apiLine]{Items: []apiLine{}, Next: found.Next}
 	for _, row := range found.Items {
-		scopes, err := applicant.OfferedScopes(row, applicant.CheckAPI(row, false) != nil)
+		scopes, err := applicant.OfferedScopes(row, types[findType(row)])
 		if err != nil {
 			return err
 		}
-		p.Items = append(p.Items, apiLine{Name: row.GetName(), Context: gatewayform.API(row).Context, Scopes: scopes})
+		line := apiLine{Name: row.GetName(), Title: row.VersionedTitle(), Context: gatewayform.API(row).Context, Scopes: scopes}
+		p.Items = append(p.Items, line)
 	}
 	return r.writeJSON(fasthttp.StatusOK, p)
 }

@@ -1,6 +1,7 @@
 package accountmail
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"net/url"
@@ -92,7 +93,7 @@ func (s *Service) tellSubscribersOf(ctx context.Context, api *state.API) error {
 		mail.to = r.user.GetEmail()
 		mail.language = languageOf(ctx, r.user)
 		if r.knowsSuccessor {
-			mail.successor = successor.GetName()
+			mail.successor = cmp.Or(successor.VersionedTitle(), successor.GetName())
 		}
 		s.cfg.Mailer.Enqueue(s.compose(mail))
 	}

@@ -80,14 +80,13 @@ func (s *Service) tellOfSubscription(ctx context.Context, a *Alert) {
 	api, _ := v.API(tenant, after.GetApi())
 	app, _ := v.Application(tenant, id)
 	asker, _ := v.User(tenant, cmp.Or(after.GetRequester(), app.GetOwner())) // nil for a program
-	mail := draft{kind: describeStep(api, a.before, after), api: after.GetApi(), application: app.GetName()}
+	mail := draft{kind: describeStep(api, a.before, after), api: after.GetApi(), title: api.VersionedTitle(), application: app.GetName()}
 	switch mail.kind {
 	case kindRequested:
 		mail.person = cmp.Or(asker.GetName(), asker.GetUsername(), after.GetRequester(), app.GetName())
 		notice := requestNotice{after.GetTenant(), api.GetOwner(), mail, "/subscriptions"}
 		s.queueNotice(notice, after.GetRequester())
 	case kindGranted, kindSandbox, kindDeclined:
-		mail.title = api.VersionedTitle()
 		s.pointTo(v, asker, mail, "/applications/"+url.PathEscape(id))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/internal/verify"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // Limits of a trusted issuer's record.
@@ -42,7 +43,8 @@ func Check(i *state.TrustedIssuer, ownIssuer string, url func(string) error) err
 	case i.GetKind() != KindJWT && i.GetKind() != KindSAML:
 		return validation.Errorf("kind", "%s or %s", KindJWT, KindSAML)
 	case i.GetMaxLife() < 0 || i.GetMaxLife() > state.MaxAssertionLifetime:
-		return validation.Errorf("max_lifetime", "0 to %d seconds; 0 is %d", state.MaxAssertionLifetime, state.DefaultAssertionLifetime)
+		return validation.Errorf("max_lifetime", "at most %s; leave it out for %s",
+			wording.Duration(state.MaxAssertionLifetime), wording.Duration(state.DefaultAssertionLifetime))
 	case oauth.IsIssuerTemplate(i.GetIssuer()):
 		return validation.Errorf("issuer", oauth.TemplateAdvice)
 	case i.GetSubjectClaim() != "" && !isValidClaimName(i, i.GetSubjectClaim()):

@@ -715,7 +715,7 @@ type AccessReportRow struct {
 	// Kind `application` is a subscriber that has no key yet, `other_clients` stands for those of a key manager that Keyraft does not know, and `anonymous` for callers of public operations
 	Kind string `json:"kind"`
 
-	// LastUsedAt The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type
+	// LastUsedAt The start of the last hour, day or month in which a gateway admitted a call of its application or client with this key type. An API key or a built-in client that was never used has none, and an API key has none later than its own last use
 	LastUsedAt *int64 `json:"last_used_at,omitzero"`
 
 	// LastUsedWithin The period that begins at `last_used_at`. `never` covers 24 months, and `unknown` is for callers that gateways do not count one by one
@@ -732,6 +732,9 @@ type AccessReportRow struct {
 
 	// Scopes Those of the API's scopes that count in a token for itself
 	Scopes []string `json:"scopes"`
+
+	// SelfRegistered The client has registered itself and is not approved, so nobody has checked its name
+	SelfRegistered *bool `json:"self_registered,omitzero"`
 
 	// StartedBy The agent that has started this one
 	StartedBy string `json:"started_by,omitzero"`
@@ -4217,6 +4220,9 @@ type RecentUsage struct {
 	Accepted int64  `json:"accepted"`
 	API      string `json:"api"`
 
+	// APITitle Its title and version, if it has a title
+	APITitle string `json:"api_title,omitzero"`
+
 	// EstimatedTokens The part of `model_tokens` that no answer has stated
 	EstimatedTokens int64 `json:"estimated_tokens"`
 
@@ -5308,7 +5314,7 @@ type SubscriptionMembers struct {
 	// Application The ID of an application of the tenant, or of one that is shared with it
 	Application string `json:"application,omitzero"`
 
-	// ApplicationName Instead of `application`: a name that exactly one application of the tenant has
+	// ApplicationName Instead of `application`: a name that exactly one application of the tenant has. Letter case counts only if several have it
 	ApplicationName string `json:"application_name,omitzero"`
 
 	// ClientID Instead of an application
@@ -7398,6 +7404,9 @@ type ListAuditParams struct {
 	// Target The target's ID or name, or the name of the user, application or client that it belongs to
 	Target string `form:"target,omitempty" json:"target,omitzero"`
 
+	// Search Any part of what `target` may be. All filters ignore letter case
+	Search string `form:"search,omitempty" json:"search,omitzero"`
+
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
 	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
 
@@ -7425,6 +7434,9 @@ type ExportAuditParams struct {
 
 	// Target The target's ID or name, or the name of the user, application or client that it belongs to
 	Target string `form:"target,omitempty" json:"target,omitzero"`
+
+	// Search Any part of what `target` may be. All filters ignore letter case
+	Search string `form:"search,omitempty" json:"search,omitzero"`
 }
 
 // ReadAuditFeedParams defines parameters for ReadAuditFeed.
@@ -7456,6 +7468,9 @@ type ReadAuditFeedParams struct {
 
 	// Target The target's ID or name, or the name of the user, application or client that it belongs to
 	Target string `form:"target,omitempty" json:"target,omitzero"`
+
+	// Search Any part of what `target` may be. All filters ignore letter case
+	Search string `form:"search,omitempty" json:"search,omitzero"`
 }
 
 // ListBinParams defines parameters for ListBin.
@@ -7529,6 +7544,9 @@ type ReadClusterAuditFeedParams struct {
 
 	// Target The target's ID or name, or the name of the user, application or client that it belongs to
 	Target string `form:"target,omitempty" json:"target,omitzero"`
+
+	// Search Any part of what `target` may be. All filters ignore letter case
+	Search string `form:"search,omitempty" json:"search,omitzero"`
 }
 
 // ListAllExpiringParams defines parameters for ListAllExpiring.
@@ -8505,6 +8523,7 @@ func ListAudit(params *ListAuditParams) Call[AuditList] {
 		setQuery(&req, "action", params.Action)
 		setQuery(&req, "kind", params.Kind)
 		setQuery(&req, "target", params.Target)
+		setQuery(&req, "search", params.Search)
 		setQuery(&req, "limit", params.Limit)
 		setQuery(&req, "cursor", params.Cursor)
 	}
@@ -8522,6 +8541,7 @@ func ExportAudit(params *ExportAuditParams) Call[struct{}] {
 		setQuery(&req, "action", params.Action)
 		setQuery(&req, "kind", params.Kind)
 		setQuery(&req, "target", params.Target)
+		setQuery(&req, "search", params.Search)
 	}
 	return Call[struct{}]{req}
 }
@@ -8540,6 +8560,7 @@ func ReadAuditFeed(params *ReadAuditFeedParams) Call[AuditFeed] {
 		setQuery(&req, "action", params.Action)
 		setQuery(&req, "kind", params.Kind)
 		setQuery(&req, "target", params.Target)
+		setQuery(&req, "search", params.Search)
 	}
 	return Call[AuditFeed]{req}
 }
@@ -8684,6 +8705,7 @@ func ReadClusterAuditFeed(params *ReadClusterAuditFeedParams) Call[AuditFeed] {
 		setQuery(&req, "action", params.Action)
 		setQuery(&req, "kind", params.Kind)
 		setQuery(&req, "target", params.Target)
+		setQuery(&req, "search", params.Search)
 	}
 	return Call[AuditFeed]{req}
 }

@@ -153,6 +153,32 @@ func (t *Tracker) DescribeClient(ctx context.Context, v *state.View, client *sta
 	return usage, nil
 }
 
+// FindClientUses is FindAPIKeyUses for clients.
+func (t *Tracker) FindClientUses(ctx context.Context, v *state.View, clients []*state.Client) ([]int64, error) {
+	q, starts := &Query{}, []int{0}
+	for _, c := range clients {
+		q.Uses = append(q.Uses, credentialOf(c, ""))
+		for _, s := range c.GetSecrets() {
+			q.Uses = append(q.Uses, credentialOf(c, s.GetId()))
+		}
+		starts = append(starts, len(q.Uses))
+	}
+	all, _ := t.collect(ctx, q) // for a silent node, what it has saved must do
+
+	times := make([]int64, len(clients))
+	for i, c := range clients {
+		saved, err := v.LastUse(c.GetTenant(), state.UseOfClient, c.GetId())
+		if err != nil {
+			return nil, err
+		}
+		if saved.GetCreatedAt() != c.GetCreatedAt() {
+			saved = nil
+		}
+		times[i] = max(saved.GetUsedAt(), slices.Max(all.UsedAt[starts[i]:starts[i+1]])) / 1000
+	}
+	return times, nil
+}
+
 // FindAPIKeyUses returns when each API key was last used, in Unix seconds, or 0. It fails only if the
 // store cannot be read.
 func (t *Tracker) FindAPIKeyUses(ctx context.Context, v *state.View, keys []*state.APIKey) ([]int64, error) {

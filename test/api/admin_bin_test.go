@@ -311,7 +311,9 @@ func TestDeletedApplicationsCountAgainstTheirOwnersLimit(t *testing.T) {
 	for _, app := range []string{second, first, third} {
 		ann.Await(204, "DELETE", app, nil)
 	}
-	ann.createApp("Fourth")
+	assert.Contains(t, ann.runCLI("application", "create", "Fourth").err, `the application "Second" is erased from the bin`)
+	assert.Len(t, ann.listBin("/devportal/v1/bin"), 3, "nobody has said yes")
+	ann.expectCLI(0, "application", "create", "Fourth", "--yes")
 	assert.ElementsMatch(t, []string{"application First", "application Third"}, ann.listBin("/devportal/v1/bin"))
 	ann.undelete(third)
 	assert.Equal(t, []string{"application First"}, ann.listBin("/devportal/v1/bin"))

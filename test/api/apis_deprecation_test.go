@@ -324,11 +324,12 @@ func TestTheTeamsOfSubscribersGetAMailAboutADeprecation(t *testing.T) {
 
 	s.Await(200, "PATCH", deprecatedAPI, object{"description": "No news"})
 	s.Await(201, "POST", deprecatedAPI+"/versions", object{"name": "shop-v2", "context": "/v2/shop"})
+	s.Await(200, "PATCH", "/admin/v1/apis/shop-v2", object{"title": "Web shop", "version": "2"})
 	s.Await(200, "PATCH", deprecatedAPI, object{"sunset_at": farSunset})
 	for _, to := range []string{"ann@example.com", "tom@example.com"} {
 		mail := s.smtp.Next(t, to)
 		assert.Contains(t, mail.Subject, "ends on 2100-01-01 00:00 UTC")
-		assert.Contains(t, mail.Body, "Its successor is shop-v2.")
+		assert.Contains(t, mail.Body, "Its successor is Web shop 2.")
 	}
 	s.expectNoMail("ann@example.com", "tom@example.com", "clerk@example.com")
 }

@@ -139,7 +139,11 @@ func TestAnAPIDeveloperSubscribesAnApplicationByItsName(t *testing.T) {
 	assert.Contains(t, subscribe(400, "Till")["detail"], "several applications")
 	assert.Contains(t, subscribe(400, "Sho")["detail"], "no application")
 	pia.Expect(400, "POST", "/admin/v1/subscriptions", object{"api": "orders", "application_name": "Shop 2", "application": shop})
+	late := path.Base(bob.createApp("Late"))
+	bob.createApp("SHOP")
+	assert.Contains(t, subscribe(400, "shop")["detail"], "several applications")
 	assert.Equal(t, shop, subscribe(201, "Shop")["application"])
+	assert.Equal(t, late, subscribe(201, "late")["application"])
 }
 
 func TestAdministratorsGetAMailWhenAnAPIWaits(t *testing.T) {

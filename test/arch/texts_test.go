@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/wording"
 )
 
 // TestShownErrorsHaveTexts compares the keys given to oauth.Error.ShownAs with those in the pages' catalogue.
@@ -36,6 +37,23 @@ func TestShownErrorsHaveTexts(t *testing.T) {
 	maps.DeleteFunc(texts, func(key, _ string) bool { return !strings.HasPrefix(key, "refusal.") })
 	require.NotEmpty(t, used)
 	assert.Empty(t, cmp.Diff(slices.Sorted(maps.Keys(used)), slices.Sorted(maps.Keys(texts))), "- only in the code, + only in en.json")
+}
+
+// The portal shows a field's error below a date picker or an empty box, where JSON's words mean nothing.
+func TestErrorsOfFieldsSuitAForm(t *testing.T) {
+	fieldError := regexp.MustCompile(`\b(?:[iI]nvalidField|validation\.Errorf|fieldErrorf)\([^,]+,\s+"((?:[^"\\]|\\.)*)"`)
+	ofJSON := regexp.MustCompile(`\bnull (is|turns)|(or|to) null\b|Unix seconds|since 1970|omit this field`)
+	var checked int
+	for _, f := range parse(t) {
+		if f.test {
+			continue
+		}
+		for _, match := range fieldError.FindAllSubmatch(f.text, -1) {
+			checked++
+			assert.NotRegexp(t, ofJSON, wording.ForPortal(string(match[1])))
+		}
+	}
+	assert.Greater(t, checked, 100)
 }
 
 // A text that is not translated is shown in English.

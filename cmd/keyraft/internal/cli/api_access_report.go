@@ -93,7 +93,7 @@ func formatAccessRow(row admin.AccessReportRow) map[string]any {
 	grants := map[string]string{"approver": "an approver", "rule": "self-service", "open": "open API", "public": "public operations"}
 
 	lastUsed := row.LastUsedWithin
-	layouts := map[string]string{"hour": "2006-01-02 15:00 UTC", "day": time.DateOnly, "month": "2006-01"}
+	layouts := map[string]string{"hour": "2006-01-02 15:00-15:59 UTC", "day": time.DateOnly, "month": "2006-01"}
 	if row.LastUsedAt != nil {
 		lastUsed = time.Unix(*row.LastUsedAt, 0).UTC().Format(layouts[lastUsed])
 	}

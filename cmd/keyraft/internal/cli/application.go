@@ -110,15 +110,19 @@ func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, er
 
 func newApplicationCreateCommand(dial dialer) *cobra.Command {
 	var f applicationFlags
-	cmd := newCallCommand(dial, "create NAME", "Create an application", "create Orders --description \"Sells things\"", asResult(""),
-		func(cmd *cobra.Command, args []string) (admin.Operation, error) {
-			m, err := f.requestFields(cmd)
-			if err != nil {
-				return nil, err
-			}
-			m["name"] = args[0]
-			return applicationRequest("POST", m), nil
-		})
+	build := func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+		m, err := f.requestFields(cmd)
+		if err != nil {
+			return nil, err
+		}
+		m["name"] = args[0]
+		return applicationRequest("POST", m), nil
+	}
+	cmd := &cobra.Command{
+		Use: "create NAME", Short: "Create an application", Args: requireArgs("NAME"),
+		Example: `  keyraft application create Orders --description "Sells things"`,
+		RunE:    runReviewedRequest(dial, build, "", asResult("")),
+	}
 	f.add(cmd)
 	return cmd
 }
