@@ -5,12 +5,15 @@ import { generateKeyPairSync } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { address, newUser } from '../lib/keyraft.mjs'
+import { heading, press } from './browser.mjs'
+import { sender, signedIn, stranger } from './people.mjs'
 import { startIdentityProvider, startSAMLApp } from './saml.mjs'
 import { api } from './sweep.mjs'
 
 const create = (list, body) => api('POST', list, body)
 const pem = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' })
 const tomorrow = Math.floor(Date.now() / 1000) + 86_400
+const yesterday = tomorrow - 2 * 86_400
 const machine = { grant_types: ['client_credentials'] }
 
 async function createPeople(mock) {
@@ -27,10 +30,26 @@ async function createPeople(mock) {
   await api('DELETE', `/users/${(await create('/users', { username: 'deleted' })).id}`)
 }
 
+// signInAtProvider gives the provider "saml" an account of its own.
+async function signInAtProvider(t) {
+  const { window } = await stranger(t, { allowed: /status of 4/ })
+  await window.goto(`${address}/account`)
+  await window.getByRole('link', { name: 'saml' }).click()
+  await window.getByLabel('Name').fill('guest')
+  await press(window, 'Sign in')
+  await window.getByRole('button', { name: 'Go' }).click()
+  await heading(window, 'Your account')
+}
+
 async function createClients(mock, owner) {
   await create('/clients', { client_id: 'batch', ...machine })
   await create('/clients', { client_id: 'spa', grant_types: ['authorization_code'], redirect_uris: [`${mock}/back`], token_endpoint_auth_method: 'none' })
-  await create('/initial-access-tokens', {})
+  const { token } = await create('/initial-access-tokens', { uses: 2 })
+  const registered = await fetch(`${address}/oauth2/register`, {
+    method: 'POST', headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ client_name: 'batch', redirect_uris: [`${mock}/back`] }),
+  })
+  assert.equal(registered.status, 201)
   await create('/cross-app-rules', { name: 'chat', client_id: 'batch', all_users: true, audience: `${mock}/chat` })
   await create('/trusted-issuers', { name: 'pods', issuer: `${mock}/pods`, pem })
   await create('/key-managers', {
@@ -54,9 +73,19 @@ async function createAPIs(mock, owner) {
   await create('/apis', { name: 'foreign', context: '/foreign', ...offer, subscription: 'self_service' })
   await create('/apis', { name: 'notes', kind: 'mcp', audience: [`${mock}/mcp`], subscription: 'open', owner })
   await create('/apis', { name: 'ending', partners: true, deprecated: true, sunset_at: tomorrow, owner })
+  await create('/apis', { name: 'retired', title: 'Retired', context: '/retired', ...offer, backend: `${mock}/retired`, owner })
+  await create('/apis', { name: 'retired-open', partners: true, subscription: 'open', deprecated: true, sunset_at: yesterday, owner })
   await create('/apis', { name: 'off', enabled: false, owner })
   await create('/apis', { name: 'deleted', owner })
   await api('DELETE', '/apis/deleted')
+}
+
+// createDrafts lets an API developer ask for a new API, and for a change of one that is in force.
+async function createDrafts(t, mock, author) {
+  await create('/apis', { name: 'drafted', context: '/drafted', backend: `${mock}/drafted`, owner: author.id })
+  const send = sender(await signedIn(t, author))
+  await send('PATCH', '/admin/v1/apis/drafted', { backend: `${mock}/moved` })
+  await send('POST', '/admin/v1/apis', { name: 'unconfirmed', title: 'Parcels', context: '/unconfirmed', backend: `${mock}/parcels` })
 }
 
 async function createApplications(owner, colleague) {
@@ -69,9 +98,25 @@ async function createApplications(owner, colleague) {
   await create(`${shop.at}/api-keys`, { key_type: 'SANDBOX' })
   await api('PATCH', shop.at, { tenants: ['acme'] })
 
+  await create('/subscriptions', { api: 'retired', application: shop.subscription.application })
+  await fetch(`${address}/devportal/v1/subscriptions`, { // Shop has the sandbox, and asks for production
+    method: 'POST', headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ api: 'orders', application: shop.subscription.application, key_type: 'PRODUCTION' }),
+  }).then((answer) => assert.ok(answer.ok))
+
+  await subscribe('Overtaken', { api: 'retired', state: 'requested' }, { owner: colleague })
+
+  const back = `/applications/${(await create('/applications', { name: 'Back', owner })).id}`
+  await api('DELETE', back)
+  await create(`${back}/undelete`)
+
   await subscribe('Waiting', { state: 'requested' }, { owner: colleague })
   await api('PATCH', (await subscribe('Blocked', { state: 'blocked' })).at, { enabled: false })
-  await api('PATCH', `/subscriptions/${(await subscribe('Declined', { state: 'requested' })).subscription.id}`, { state: 'declined', reason: 'No contract' })
+  const declined = (await subscribe('Declined', { state: 'requested' })).subscription
+  const ask = (name) => create('/subscriptions', { api: name, application: declined.application, state: 'requested' })
+  for (const { id } of [declined, await ask('retired')]) await api('PATCH', `/subscriptions/${id}`, { state: 'declined', reason: 'No contract' })
+  await ask('foreign')
+  await api('PATCH', '/apis/retired', { deprecated: true, sunset_at: yesterday })
   await create('/subscriptions', { api: 'orders', client_id: 'batch' })
   await api('DELETE', `/applications/${(await create('/applications', { name: 'Deleted', owner })).id}`)
 }
@@ -94,6 +139,8 @@ export async function createEveryRecord(t, user) {
   await createClients(mock, colleague.username)
   await createAPIs(mock, user.id)
   await createApplications(user.id, colleague.id)
+  await createDrafts(t, mock, user.roles?.includes('api-developer') ? user : await newUser({ username: 'author', roles: ['api-developer'] }))
+  await signInAtProvider(t)
   return mock
 }
 

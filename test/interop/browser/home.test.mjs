@@ -3,23 +3,15 @@
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { after, before, test } from 'node:test'
-import { address, admin, newUser } from '../lib/keyraft.mjs'
+import { admin, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, quit } from './browser.mjs'
 import { becomes, runGateway } from './gateway.mjs'
-import { signedIn } from './people.mjs'
+import { sender, signedIn } from './people.mjs'
 
 before(launch)
 after(quit)
 
 const day = 86_400
-
-// sender returns a function that calls an API in a person's session.
-const sender = ({ window }) => (method, path, body) => window.evaluate(async ([url, method, body]) => {
-  const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
-  const answer = await fetch(url, { method, headers: { 'X-Keyraft-Portal': '1', 'Content-Type': type }, body })
-  if (!answer.ok) throw new Error(await answer.text())
-  return answer.json()
-}, [address + path, method, JSON.stringify(body)])
 
 const task = (person, text) => person.main.getByRole('listitem').filter({ hasText: text })
 

@@ -75,3 +75,11 @@ export async function signedIn(t, user, options) {
   await heading(window, 'Welcome')
   return person
 }
+
+// sender returns a function that calls an API in a person's session.
+export const sender = ({ window }) => (method, path, body) => window.evaluate(async ([url, method, body]) => {
+  const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+  const answer = await fetch(url, { method, headers: { 'X-Keyraft-Portal': '1', 'Content-Type': type }, body })
+  if (!answer.ok) throw new Error(await answer.text())
+  return answer.status === 204 ? undefined : answer.json()
+}, [address + path, method, JSON.stringify(body)])

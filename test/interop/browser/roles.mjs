@@ -1,6 +1,6 @@
-// A user with the role KEYRAFT_ROLE follows every link of the portal, and presses every button. No page may break, and the server
-// may forbid nothing that was offered. The presses are real, so each role needs a node of its own. The role "operator" stands for
-// the admin token.
+// A user with the role KEYRAFT_ROLE follows every link of the portal, and presses every button. No page may break, and no
+// button may end in an error, unless that is about what the walk has typed. The presses are real, so each role needs a node of its
+// own. The role "operator" stands for the admin token.
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -47,6 +47,7 @@ const readPage = ({ window }) => window.evaluate(() => {
     links: all('nav a[href], main a[href]').filter((a) => a.origin === location.origin).map((a) => a.pathname + a.search),
     buttons: buttons.filter((b) => b.checkVisibility() || b.closest('[popover]')).map((b) => b.textContent).filter(Boolean),
     errors: all('main [role=alert]').map((alert) => alert.textContent),
+    switches: all('main input:is([role=switch], [type=checkbox]):enabled').filter((box) => !box.closest('[role=search]')).map((box) => box.labels[0]?.textContent),
     textKeys: document.querySelector('main').innerText.match(/\b(users|apps|subs|apis|clients|common|managers|agents|bin|hooks)\.[a-z_]+\.[\w.]+/g) ?? [],
   }
 })
@@ -73,7 +74,8 @@ test(`the portal as ${role}`, async (t) => {
     const pages = new Set(['/portal'])
     for (const page of pages) {
       await open(page)
-      const { links, buttons, errors, textKeys } = await readPage(person)
+      const { links, buttons, errors, switches, textKeys } = await readPage(person)
+      if (role === 'keyraft-reader') faults.push(...switches.map((label) => `${page}: a reader can switch ${label}`))
       faults.push(...[...errors, ...textKeys].map((text) => `${page}: ${text}`))
       if (await window.getByRole('heading', { name: 'Page not found' }).or(main.getByText('may not open this page')).count()) faults.push(`${page}: a dead link`)
       if (process.env.KEYRAFT_PICTURES && new RegExp(process.env.KEYRAFT_PICTURES).test(page)) await person.picture(`${role}${page.replace(/\W+/g, '-')}`)
@@ -90,9 +92,13 @@ test(`the portal as ${role}`, async (t) => {
   })
 
   // send fills in what a form requires, and presses its last button.
-  const send = async (within, button) => {
-    for (const input of await within.locator('input:required:enabled:visible, textarea:required:enabled').all()) {
-      if (!(await input.inputValue())) await input.fill((await input.getAttribute('type')) === 'url' ? mock : 'pressed').catch(() => {}) // not a date
+  let typed = 0
+  const send = async (button) => {
+    const form = button.locator('xpath=ancestor::form')
+    for (const input of await form.locator('input:required:enabled:visible, textarea:required:enabled').all()) {
+      if (await input.inputValue()) continue
+      await input.fill((await input.getAttribute('type')) === 'url' ? mock : `pressed${++typed}`).catch(() => {}) // not a date
+      await input.evaluate((field) => (field.dataset.guessed = ''))
     }
     await button.evaluate((b) => b.click())
     await settle()
@@ -101,10 +107,16 @@ test(`the portal as ${role}`, async (t) => {
     const word = dialog.last().getByLabel(/^Type .* to confirm/)
     if (await word.count()) await word.fill(/^Type (.*) to confirm/.exec(await word.evaluate((input) => input.labels[0].textContent))[1])
     const button = dialog.last().locator('button[type=submit]:enabled')
-    if (await button.count()) await send(dialog.last(), button.last())
+    if (await button.count()) await send(button.last())
   }
 
-  await t.test('no button is forbidden', async () => {
+  // readErrors returns the errors on the page, but neither its warnings nor those of a form that the walk has filled in with guesses.
+  const readErrors = () => window.evaluate(() => [...document.querySelectorAll(':is(main, [role=dialog]) :is([role=alert], [class*=InputWrapper-error])')]
+    .filter((error) => error.textContent && error.checkVisibility() && !/yellow|orange|blue|primary/.test(error.getAttribute('style')))
+    .filter((error) => !error.closest('form')?.querySelector('[data-guessed]'))
+    .map((error) => error.textContent))
+
+  await t.test('no button ends in an error', async () => {
     const endsWalk = ({ page }) => page.includes(user.id) || page.includes('keyraft-portal') || /^\/portal\/(revoke\?all|tenants\/default)/.test(page)
     const rank = ({ label }) => Number(final.test(label)) + Number(label === 'Delete')
     let pressed = 0
@@ -115,8 +127,9 @@ test(`the portal as ${role}`, async (t) => {
       if (!(await button.count())) continue // an earlier press has taken it away
 
       pressed++
-      await send(main, button)
+      await send(button)
       if (await dialog.count()) await confirm()
+      faults.push(...(await readErrors()).map((text) => `${place}: ${text}`))
       if (await dialog.count()) await window.keyboard.press('Escape').then(settle)
     }
     t.diagnostic(`${pressed} of ${offers.size} buttons`)

@@ -10,7 +10,7 @@ import { Dialog } from '../parts/dialog'
 import { useEdit } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { Page, Section, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
@@ -51,7 +51,7 @@ const All = () => {
           ask={(page, signal) => call('get', '/admin/v1/scopes', { query: { ...page, limit: fewRows }, signal })}
           search={t('common.search_names')}
           rowKey={(s) => s.name}
-          empty={t('access.scopes_empty')}
+          empty={<NoneYet text="access.scopes_empty" next="access.scopes_empty_next" />}
           columns={[
             { head: t('common.name'), cell: (s) => <Ref of="scopes" value={s.name} /> },
             { head: t('access.display'), cell: (s) => s.display_name ?? '' },

@@ -5,12 +5,13 @@ import { call, streamWrite } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
+import { Callbacks, written } from '../parts/callbacks'
 import { Dialog, Once } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { fewRows, Listing, Rows } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { WriteButton } from '../parts/offer'
+import { ForWriters, NoneYet, WriteButton } from '../parts/offer'
 import { Hint, Page, Section, Small, State, To, type Back } from '../parts/parts'
 import { Picker, ScopesPicker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
@@ -111,7 +112,7 @@ const All = () => {
         ask={(page, signal) => call('get', '/admin/v1/agents', { query: { ...page, limit: fewRows }, signal })}
         rowKey={(a) => a.id}
         sortBy={(a) => a.name ?? a.id}
-        empty={t('agents.empty')}
+        empty={<NoneYet text="agents.empty" next="agents.empty_next" />}
         search={t('agents.search')}
         columns={[
           {
@@ -141,14 +142,16 @@ const All = () => {
           },
         ]}
       />
-      <Section title={t('agents.stop_person')} intro={t('agents.stop_person_help')}>
-        <Group align="flex-end">
-          <Picker of="users" label={t('agents.person')} value={person} onChange={setPerson} />
-          <WriteButton color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>
-            {t('agents.stop_all')}
-          </WriteButton>
-        </Group>
-      </Section>
+      <ForWriters>
+        <Section title={t('agents.stop_person')} intro={t('agents.stop_person_help')}>
+          <Group align="flex-end">
+            <Picker of="users" label={t('agents.person')} value={person} onChange={setPerson} />
+            <WriteButton color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>
+              {t('agents.stop_all')}
+            </WriteButton>
+          </Group>
+        </Section>
+      </ForWriters>
       <New opened={making} onClose={() => setMaking(false)} />
     </Page>
   )
@@ -157,12 +160,26 @@ const All = () => {
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ name: '', owner: '', purpose: '', expires_at: localTime(Date.now() / 1000 + 86_400), scope: '' })
+  const form = useForm({
+    name: '',
+    owner: '',
+    purpose: '',
+    expires_at: localTime(Date.now() / 1000 + 86_400),
+    scope: '',
+    redirect_uris: [] as string[],
+  })
   const v = form.values
   const create = useAct(
     () =>
       call('post', '/admin/v1/agents', {
-        body: { name: v.name, owner: v.owner, purpose: v.purpose, expires_at: secondsOf(v.expires_at), scope: v.scope.trim() || undefined },
+        body: {
+          name: v.name,
+          owner: v.owner,
+          purpose: v.purpose,
+          expires_at: secondsOf(v.expires_at),
+          scope: v.scope.trim() || undefined,
+          redirect_uris: written(v.redirect_uris),
+        },
       }),
     lists,
     onClose,
@@ -183,6 +200,12 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
             {...form.text('expires_at')}
           />
           <ScopesPicker label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.pick('scope')} />
+          <Callbacks
+            value={v.redirect_uris}
+            onChange={(x) => form.set('redirect_uris', x)}
+            form={form}
+            description={t('agents.redirects_help')}
+          />
           <Submit label={t('common.create')} />
         </Form>
       </Dialog>
@@ -274,6 +297,7 @@ const One = ({ id }: { id: string }) => {
         [t('agents.scopes'), agent.scope],
         [t('agents.audiences'), [agent.default_audience, ...(agent.resources ?? [])].filter(Boolean).join(', ')],
         [t('clients.grants'), agent.grant_types?.map((g) => g.split(':').pop()).join(', ')],
+        [t('clients.redirects'), agent.redirect_uris?.join(', ')],
         [t('agents.client_id'), <Ref of="clients" value={agent.id} />],
         [
           t('agents.parent'),

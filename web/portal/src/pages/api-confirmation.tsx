@@ -1,4 +1,4 @@
-import { Alert, Badge, Group, Stack, Text } from '@mantine/core'
+import { Alert, Group, Stack, Text } from '@mantine/core'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
@@ -12,17 +12,6 @@ import { WriteButton } from '../parts/offer'
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
 import { useText } from '../text/text'
-
-export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
-  const t = useText()
-  return (
-    of.unconfirmed && (
-      <Badge color="yellow" ml="xs">
-        {t('apis.waits')}
-      </Badge>
-    )
-  )
-}
 
 /** Difference sets what is in force beside what waits. Of a new API, nothing is in force. */
 const Difference = ({ of, isNew }: { of: components['schemas']['APIChange'][]; isNew: boolean }) => {

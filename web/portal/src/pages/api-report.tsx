@@ -4,12 +4,14 @@ import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
 import { Grant } from '../parts/grant'
+import { lastUse } from '../parts/last-use'
 import { Listing, type Column } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
 import { Section, Small } from '../parts/parts'
 import { Ref } from '../parts/record'
 import { managerName } from '../parts/references'
-import { moment, useText, type Text as Texts } from '../text/text'
+import { SelfRegistered } from '../parts/self-registered'
+import { useText, type Text as Texts } from '../text/text'
 
 type Row = components['schemas']['AccessReportRow']
 
@@ -30,17 +32,10 @@ const Caller = ({ of: r }: { of: Row }) => {
   return (
     <>
       {id ? <Ref of={r.application ? 'applications' : 'clients'} value={id} name={nameOf(t, r)} /> : nameOf(t, r)}
+      <SelfRegistered of={r} />
       <Small>{details.filter(Boolean).join(' · ')}</Small>
     </>
   )
-}
-
-/** lastUse writes the time no more exactly than it is known. Gateways count days and months in UTC. */
-const lastUse = (t: Texts, { last_used_at: at = 0, last_used_within: within }: Row) => {
-  if (within === 'never' || within === 'unknown') return t(`report.used.${within}`)
-  if (within === 'hour') return moment(t, at)
-  const day = within === 'day' ? 'numeric' : undefined
-  return new Date(at * 1000).toLocaleDateString(t.language, { year: 'numeric', month: 'short', day, timeZone: 'UTC' })
 }
 
 const columnsOf = (t: Texts): Column<Row>[] => [

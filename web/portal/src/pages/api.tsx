@@ -6,10 +6,9 @@ import { AccessPreview, tryCall } from '../parts/access-changes'
 import { APIUsage } from '../parts/calls-of-api'
 import { entryPage } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
-import { Deprecate, OwnersDeprecationNotice } from '../parts/deprecation'
+import { APIState, Deprecate, OwnersDeprecationNotice } from '../parts/deprecation'
 import { NextStep } from '../parts/next-step'
 import { ReadOnly } from '../parts/offer'
-import { State } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { useOwns, useRights } from '../parts/session'
 import { WaitingNotice } from '../parts/waiting'
@@ -45,7 +44,7 @@ export const OneAPI = ({ id }: { id: string }) => {
       title={name}
       intro={isOneLine(a.description) ? a.description : undefined}
       back={apiList}
-      state={<State on={a.enabled} />}
+      state={<APIState of={a} />}
       actions={
         <>
           <Button component={Link} href={`/explain?${new URLSearchParams({ api: name })}`} variant="light">
@@ -102,6 +101,7 @@ export const OneAPI = ({ id }: { id: string }) => {
         </>
       }
       facts={[
+        [t('catalogue.api_title'), a.title],
         [t('apis.address'), a.address],
         [t('apis.backend_url'), a.backend],
         [t('apis.sandbox_backend'), a.sandbox_backend],

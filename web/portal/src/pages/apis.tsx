@@ -3,18 +3,18 @@ import { Link } from 'wouter'
 import { call } from '../api/client'
 import { BinLink } from '../parts/bin'
 import { DeletedAPIUsage } from '../parts/calls-of-api'
-import { DeprecatedBadge } from '../parts/deprecation'
+import { titleIn } from '../parts/catalogue'
+import { APIState } from '../parts/deprecation'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
 import { WriteButton } from '../parts/offer'
-import { Hint, Page, State, To } from '../parts/parts'
+import { Hint, Page, Small, To } from '../parts/parts'
 import { Routes } from '../parts/routes'
 import { useRights } from '../parts/session'
 import { WaitingNotice } from '../parts/waiting'
 import { useText } from '../text/text'
 import { Managers, OneAPI } from './api'
 import { apiList, Policy, Yours } from './api-access'
-import { Unconfirmed } from './api-confirmation'
 import { APIForm } from './api-form'
 import { APIImport } from './api-import'
 import { MCPForm } from './mcp'
@@ -59,6 +59,7 @@ const All = () => {
               <>
                 <To page={`/apis/${idOf(a.name)}`}>{a.name}</To>
                 <Yours of={a} />
+                {a.title && <Small>{titleIn(a)}</Small>}
               </>
             ),
           },
@@ -67,13 +68,7 @@ const All = () => {
           { head: t('subs.policy'), cell: (a) => <Policy of={a} /> },
           {
             head: t('common.status'),
-            cell: (a) => (
-              <>
-                <State on={a.enabled} />
-                <Unconfirmed of={a} />
-                <DeprecatedBadge of={a} />
-              </>
-            ),
+            cell: (a) => <APIState of={a} />,
           },
         ]}
       />

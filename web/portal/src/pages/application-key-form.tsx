@@ -10,12 +10,13 @@ import { Dialog } from '../parts/dialog'
 import { FewFields, type Values } from '../parts/fields'
 import { useEdit, useForm } from '../parts/form'
 import { builtIn } from '../parts/mapping'
+import { NextStep } from '../parts/next-step'
 import { Section } from '../parts/parts'
 import { managerName } from '../parts/references'
 import { Form, Submit } from '../parts/submit'
 import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
-import { lists, useManagers, type ApplicationKey, type Made, type Manager } from './application-data'
+import { lists, pageOf, useManagers, type ApplicationKey, type Made, type Manager } from './application-data'
 
 /** Limits says what a key manager cannot do, before a developer gets a key there. */
 const Limits = ({ of: m }: { of: Manager }) => {
@@ -151,17 +152,27 @@ const registers = (m: Manager) => m.registration
 const maps = (m: Manager) => m.out_of_band
 
 type Making = { run: (k: KeyBody) => Promise<void> }
-type NewKeyProps = { id: string; api?: EntryPage; type?: KeyMembers['key_type']; first: Manager[]; onClose: () => void; making: Making }
-export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKeyProps) => {
+type NewKeyProps = {
+  id: string
+  api?: EntryPage
+  type?: KeyMembers['key_type']
+  first: Manager[]
+  keys: ApplicationKey[]
+  onClose: () => void
+  making: Making
+}
+export const NewKey = ({ id, api, type, first, keys, onClose, making }: NewKeyProps) => {
   const t = useText()
   const [, go] = useLocation()
   const fits = (m: Manager) => registers(m) && (!api || api.key_managers.includes(m.name))
   const fitting = first.filter(fits)
   const [manager, setManager] = useState(fitting.find((m) => m.type === builtIn) ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
+  const [earlier] = useState(keys) // without the one that this form makes
+  const findKey = (type: string) => earlier.find((k) => k.key_manager === manager?.name && k.key_type === type && k.state === 'created')
   const form = useForm<KeyMembers>(
     {
       key_manager: manager?.name ?? '',
-      key_type: type,
+      key_type: type ?? types.find((type) => !findKey(type)) ?? 'PRODUCTION',
       grant_types: ['client_credentials'],
       redirect_uris: [],
       scopes: [],
@@ -170,6 +181,7 @@ export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }:
     previewKey(id),
   )
   const v = form.values
+  const taken = findKey(v.key_type)
   const create = useAct(
     async () => {
       if (api && manager?.type === builtIn) await adoptAudience(id, api)
@@ -216,8 +228,14 @@ export const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }:
             data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))}
             {...form.text('key_type')}
           />
-          <KeyFields form={form} manager={manager} />
-          <Submit label={t('apps.new_key')} />
+          {taken ? (
+            <NextStep text={t('apps.has_key')} label={t('apps.open_key')} to={pageOf(id, taken.id)} />
+          ) : (
+            <>
+              <KeyFields form={form} manager={manager} />
+              <Submit label={t('apps.new_key')} />
+            </>
+          )}
         </Form>
       )}
     </Dialog>

@@ -143,7 +143,7 @@ const Ours = ({ a }: { a: Application }) => {
               <Danger plain label={t('revoke.these')} title={a.name} text={t('apps.revoke_all_help')} act={revoke} changes={lists} />
             )
           )}
-          {admin && (
+          {(admin || a.undeleted) && (
             <Toggle
               enabled={a.enabled !== false}
               title={a.name}
@@ -185,7 +185,7 @@ const Ours = ({ a }: { a: Application }) => {
         <>
           {a.suspended && (
             <Alert color="yellow" role="status">
-              {t(a.enabled === false ? 'apps.disabled_help' : 'apps.suspended_help')}
+              {t(a.undeleted ? 'apps.undeleted_help' : a.enabled === false ? 'apps.disabled_help' : 'apps.suspended_help')}
             </Alert>
           )}
           {a.known_secrets && <KnownSecrets of={a.known_secrets} page={pageOf(id)} />}
@@ -193,8 +193,16 @@ const Ours = ({ a }: { a: Application }) => {
             <Revoked key={i} of={one} />
           ))}
           {dialog === 'key' && !api.isLoading && wantsAPIKey && <NewAPIKey id={id} api={api.data?.name} type={type} onClose={shut} />}
-          {dialog === 'key' && !api.isLoading && !wantsAPIKey && managers.data && (
-            <NewKey id={id} api={api.data ?? undefined} type={type} first={managers.data.items} onClose={shut} making={making} />
+          {dialog === 'key' && !api.isLoading && !wantsAPIKey && managers.data && keys.data && (
+            <NewKey
+              id={id}
+              api={api.data ?? undefined}
+              type={type}
+              first={managers.data.items}
+              keys={keys.data}
+              onClose={shut}
+              making={making}
+            />
           )}
           {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
           {made?.consumer_secret && !dialog && !managers.isPending && (

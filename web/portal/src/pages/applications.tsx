@@ -4,11 +4,12 @@ import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import { useGet } from '../api/queries'
 import { useAct } from '../parts/act'
+import { useCreateApplication } from '../parts/application-new'
 import { BinLink } from '../parts/bin'
 import { Dialog } from '../parts/dialog'
 import { useForm } from '../parts/form'
 import { Listing, Rows } from '../parts/listing'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { Page, Section, To } from '../parts/parts'
 import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
@@ -37,7 +38,7 @@ const All = () => {
         search={t('common.search_names')}
         rowKey={(a) => a.id}
         sortBy={(a) => a.name}
-        empty={t('apps.empty')}
+        empty={<NoneYet text="apps.empty" next="apps.empty_next" />}
         columns={[
           {
             head: t('common.name'),
@@ -80,7 +81,8 @@ const Suspended = () => {
 const New = ({ onClose, done }: { onClose: () => void; done: (a: Application) => void }) => {
   const t = useText()
   const form = useForm({ name: '', description: '' })
-  const save = useAct(() => call('post', '/devportal/v1/applications', { body: form.values }), lists, done)
+  const create = useCreateApplication()
+  const save = useAct(() => create(form.values.name, form.values.description), lists, done)
   return (
     <Dialog opened title={t('apps.new')} onClose={onClose}>
       <Form of={form} act={save}>

@@ -4,22 +4,34 @@ import { call, save, stamp } from '../api/client'
 import { useGet } from '../api/queries'
 import { useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
-import { Listing } from '../parts/listing'
+import { Listing, type Asked } from '../parts/listing'
 import { Page, Small } from '../parts/parts'
-import { moment, useText } from '../text/text'
+import { moment, useText, type Text as Texts } from '../text/text'
 
-const filters = ['actor', 'action', 'kind', 'target'] as const
+const filters = ['actor', 'action', 'kind', 'search'] as const
 const times = ['since', 'until'] as const
 type Filter = Partial<Record<(typeof filters)[number] | (typeof times)[number], string>>
 
 // instant converts a minute in local time to a timestamp. For the end of a range, `more` includes the whole minute.
 const instant = (minute = '', more = 0) => (minute ? new Date(new Date(minute).getTime() + more).toISOString() : '')
-const wanted = (typed: Filter): Filter =>
-  Object.fromEntries(
-    Object.entries({ ...typed, since: instant(typed.since), until: instant(typed.until, 59_999) })
-      .map(([name, text]) => [name, text.trim()])
-      .filter(([, text]) => text),
-  )
+
+/** wanted returns the query for what was typed. A row says "signed in" where the log has the action accept and the kind login. */
+const wanted = (t: Texts, typed: Filter): Filter => {
+  const all = Object.entries({ ...typed, since: instant(typed.since), until: instant(typed.until, 59_999) })
+    .map(([name, text]) => [name, text.trim()])
+    .filter(([, text]) => text)
+  const others = all.filter(([name, text]) => name === 'actor' || text.toLowerCase() !== t('audit.signed_in').toLowerCase())
+  return { ...Object.fromEntries(others), ...(others.length < all.length && { action: 'accept', kind: 'login' }) }
+}
+
+/** listFound returns the next page that has rows. The server reads a long log in parts, and one may have no match. */
+const listFound = async (
+  query: Filter & Asked & { hide_logins?: true },
+  signal: AbortSignal,
+): Promise<{ items: Row[]; next_cursor?: string }> => {
+  const page = await call('get', '/admin/v1/audit', { query, signal })
+  return page.items.length || !page.next_cursor ? page : listFound({ ...query, cursor: page.next_cursor }, signal)
+}
 
 const Audit = () => {
   const t = useText()
@@ -50,7 +62,7 @@ const Audit = () => {
         role="search"
         onSubmit={(e) => {
           e.preventDefault()
-          setAsked(wanted(typed))
+          setAsked(wanted(t, typed))
         }}
       >
         <Stack>
@@ -64,7 +76,9 @@ const Audit = () => {
           </SimpleGrid>
           {filters.map((name) => (
             <datalist key={name} id={`audit-${name}`}>
-              {[...new Set(latest.flatMap((r) => wordsOf(r)[name]))].sort().map((value) => value && <option key={value} value={value} />)}
+              {[...new Set(latest.flatMap((r) => wordsOf(t, r)[name]))]
+                .sort()
+                .map((value) => value && <option key={value} value={value} />)}
             </datalist>
           ))}
           <Group>
@@ -77,9 +91,7 @@ const Audit = () => {
       </form>
       <Listing
         of={['audit', asked, hideLogins]}
-        ask={(page, signal) =>
-          call('get', '/admin/v1/audit', { query: { ...asked, ...(hideLogins && { hide_logins: true }), ...page }, signal })
-        }
+        ask={({ cursor }, signal) => listFound({ ...asked, ...(hideLogins && { hide_logins: true }), cursor }, signal)}
         rowKey={(r) => String(r.seq)}
         empty={t('audit.empty')}
         columns={[
@@ -119,19 +131,20 @@ const namesOf = (row: Row) =>
     (name) => name && name !== row.target,
   )
 
-const wordsOf = (row: Row) => ({
+const isSignIn = (row: Row) => row.action === 'accept' && row.kind === 'login'
+
+const wordsOf = (t: Texts, row: Row) => ({
   actor: [row.actor, row.actor_name],
-  action: [row.action],
+  action: [isSignIn(row) ? t('audit.signed_in') : row.action],
   kind: [row.kind],
-  target: [row.target, ...namesOf(row)],
+  search: [row.target, ...namesOf(row)],
 })
 
 /** What summarises an audit row in one line, and shows the changed fields on request. */
 const What = ({ row }: { row: Row }) => {
   const t = useText()
   const known = namesOf(row).join(', ')
-  const what =
-    row.action === 'accept' && row.kind === 'login' ? [t('audit.signed_in')] : [row.action, row.kind, row.target, known && `(${known})`]
+  const what = isSignIn(row) ? [t('audit.signed_in')] : [row.action, row.kind, row.target, known && `(${known})`]
   const line = [...what, row.count && `× ${row.count}`].filter(Boolean).join(' ')
   const names = [...new Set([...Object.keys(row.before ?? {}), ...Object.keys(row.after ?? {})])]
   if (!names.length) return line

@@ -4,7 +4,9 @@ import { useRef, type ReactNode } from 'react'
 import { useLocation } from 'wouter'
 import { call, collect } from '../api/client'
 import { useAct } from '../parts/act'
+import { useCreateApplication } from '../parts/application-new'
 import { adoptAudience, isSubscribable, keyPage, openScopesOf, type Entry, type EntryPage } from '../parts/catalogue'
+import { takesNewCallers } from '../parts/deprecation'
 import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
@@ -15,7 +17,7 @@ import { kinds } from '../parts/references'
 import { ScopeBoxes } from '../parts/scope-choice'
 import { useRights } from '../parts/session'
 import { Form, Submit } from '../parts/submit'
-import { isWaiting, listSubscriptions, subscriptionLists, useStateColumns } from '../parts/subscriptions'
+import { isWaiting, listSubscriptions, scopesInTerms, subscriptionLists, useStateColumns } from '../parts/subscriptions'
 import { keyWork, leaveResult } from '../parts/work'
 import { useText } from '../text/text'
 
@@ -29,15 +31,14 @@ export const listApplications = async (signal: AbortSignal) =>
 export const listOwnSubscriptions = async (api: string, signal: AbortSignal) =>
   (await Promise.all((await listApplications(signal)).map((a) => listSubscriptions(a.id, signal)))).flat().filter((s) => s.api === api)
 
+export const useOwnSubscriptions = (api: string, enabled = true) =>
+  useQuery({ queryKey: ['subscriptions', 'own', api], enabled, staleTime: 0, queryFn: ({ signal }) => listOwnSubscriptions(api, signal) })
+
 /** OwnSubscriptions shows which of a developer's applications have subscribed to an API, or wait for that. */
 export const OwnSubscriptions = ({ api, contact }: { api: string; contact: ReactNode }) => {
   const t = useText()
   const states = useStateColumns()
-  const found = useQuery({
-    queryKey: ['subscriptions', 'own', api],
-    staleTime: 0,
-    queryFn: ({ signal }) => listOwnSubscriptions(api, signal),
-  })
+  const found = useOwnSubscriptions(api)
   if (!found.data?.length) return <Failure error={found.error} />
   return (
     <Section title={t('subs.own')}>
@@ -76,6 +77,30 @@ const hasUsualKey = async (id: string, type: string) =>
     (k) => k.key_manager === builtIn && k.key_type === type,
   )
 
+type Terms = { key_type: 'PRODUCTION' | 'SANDBOX'; scopes: string[] }
+
+/**
+ * grant gives an application these terms beside those that it has. It makes no request, about which the approvers would get a mail.
+ * With `isUsual`, the scopes are all that the API offers.
+ */
+const grant = async (application: string, api: string, terms: Terms, isUsual: boolean) => {
+  const has = (await call('get', '/devportal/v1/subscriptions', { query: { application } })).items.find((s) => s.api === api)
+  if (has?.state === 'blocked') return has
+
+  const isActive = has?.state === 'active'
+  const all = [...new Set([...terms.scopes, ...(isActive ? scopesInTerms(has) : [])])]
+  const body = {
+    key_type: isActive && has.key_type === 'PRODUCTION' ? has.key_type : terms.key_type,
+    ...(isUsual && all.length === terms.scopes.length ? { all_scopes: true } : { scopes: all }),
+  }
+  if (!has) return call('post', '/admin/v1/subscriptions', { body: { application, api, ...body } })
+  return call('patch', '/admin/v1/subscriptions/{id}', {
+    path: { id: has.id },
+    body: { ...body, state: 'active' },
+    match: `"${has.generation}"`,
+  })
+}
+
 /** Subscribe subscribes an application to the API. If that is active at once, a new application continues with its first key. */
 export const Subscribe = ({ api, application, onClose }: { api: EntryPage; application: string; onClose: () => void }) => {
   const t = useText()
@@ -104,6 +129,8 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
         body: { application, api: api.name, key_type: v.key_type, scopes, message: v.message.trim() },
       })
     const isUsual = v.scopes.length === usual.length && v.scopes.every((name) => usual.includes(name))
+    if (admin && (!api.self_service || v.scopes.some((name) => !usual.includes(name)))) return grant(application, api.name, v, isUsual)
+
     let s = await ask(isUsual ? undefined : v.scopes) // without a list, it can get the API's later scopes too
     if (isUsual && !s.all_scopes) s = await ask(v.scopes) // it had a subscription for fewer
     if (!admin || (s.state === 'active' && !isWaiting(s))) return s
@@ -113,10 +140,11 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
       match: `"${s.generation}"`,
     })
   }
+  const createApplication = useCreateApplication()
   const created = useRef<string>(undefined) // a second attempt must not create it again
   const create = useAct(
     async () => {
-      const id = v.application || (created.current ??= (await call('post', '/devportal/v1/applications', { body: { name: v.name } })).id)
+      const id = v.application || (created.current ??= (await createApplication(v.name)).id)
       const isAdmitted = isOpen || (await subscribe(id)).state === 'active'
       if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
       const type = v.key_type
@@ -134,7 +162,15 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
     subscriptionLists,
     (page) => go(page),
   )
-  const choices = [{ value: '', label: t('apps.new') }, ...existing.map((a) => ({ value: a.id, label: a.name }))]
+  const own = useOwnSubscriptions(api.name, !admin).data
+  const choices = [
+    { value: '', label: t('apps.new'), disabled: !takesNewCallers(api) },
+    ...existing.map((a) => {
+      const state = own?.find((s) => s.application === a.id)?.state
+      const disabled = state === 'blocked' || (!takesNewCallers(api) && !admin && state !== 'active')
+      return { value: a.id, label: state ? `${a.name} (${t(`subs.state.${state}`)})` : a.name, disabled }
+    }),
+  ]
   const startsKey = !waits && !v.application
   const label = waits ? 'subs.ask' : !v.application ? 'common.create' : isOpen ? 'apps.new_key' : 'subs.subscribe'
   return (

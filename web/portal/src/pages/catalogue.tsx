@@ -4,12 +4,12 @@ import { Link, useLocation, useSearch } from 'wouter'
 import { base, call, callable, save } from '../api/client'
 import { useAct } from '../parts/act'
 import { entryPage, useEntry, type Entry, type EntryPage } from '../parts/catalogue'
-import { DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
+import { DeprecatedBadge, DeprecationNotice, hasEnded, takesNewCallers } from '../parts/deprecation'
 import { Failure } from '../parts/failure'
 import { Listing, Rows, type Asked } from '../parts/listing'
 import { builtIn } from '../parts/mapping'
 import { Markdown, OutsideLink } from '../parts/markdown'
-import { WriteButton } from '../parts/offer'
+import { ForWriters } from '../parts/offer'
 import { documentPath, useOperations } from '../parts/openapi'
 import { Copyable, Empty, Hint, Loading, Page, Section, To, type Back } from '../parts/parts'
 import { OfferedPlans } from '../parts/plans'
@@ -18,6 +18,7 @@ import { WaysIn } from '../parts/ways-in'
 import { useText } from '../text/text'
 import { Call } from './catalogue-call'
 import { operationPage, Reference } from './catalogue-reference'
+import { Start } from './catalogue-start'
 import { OwnSubscriptions, Subscribe } from './catalogue-subscribe'
 
 const Try = lazy(() => import('./catalogue-try'))
@@ -66,9 +67,11 @@ const All = () => {
   const empty = (
     <>
       {t(apis ? 'catalogue.empty_admin' : 'catalogue.empty')}{' '}
-      <Anchor component={Link} href={apis ? '/apis/new' : '/applications'} underline="always">
-        {t(apis ? 'apis.new' : 'overview.step.application')}
-      </Anchor>
+      <ForWriters>
+        <Anchor component={Link} href={apis ? '/apis/new' : '/applications'} underline="always">
+          {t(apis ? 'apis.new' : 'overview.step.application')}
+        </Anchor>
+      </ForWriters>
     </>
   )
   return (
@@ -189,7 +192,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
   const { signed_in } = useContext(SessionContext)
   const entry = useEntry(name)
   const { document, operations, ...loading } = useOperations(entry.data)
-  const [asking, setAsking] = useState(asked.has('key'))
+  const [asking, setAsking] = useState(asked.get('key') ?? undefined) // the application's ID, or '' for a new one
   const back: Back = { to: '/catalogue', label: 'catalogue.title' }
   if (entry.isPending) return <Loading />
   const api = entry.data
@@ -208,17 +211,10 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
     if (signed_in && callable !== api.address) location.replace(`${base}/portal${page}`)
     else go(page, { replace: true })
   }
-  const onTry = api.can_try && (!signed_in || (developer && api.key_managers.includes(builtIn))) ? startTrying : undefined
+  const onTry = api.can_try && !hasEnded(api) && (!signed_in || (developer && api.key_managers.includes(builtIn))) ? startTrying : undefined
 
-  const takesCallers = !api.deprecated || api.subscription === 'open'
-  const start = !signed_in ? (
-    <WaysIn />
-  ) : (
-    developer &&
-    takesCallers && (
-      <WriteButton onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</WriteButton>
-    )
-  )
+  const takesCallers = takesNewCallers(api)
+  const start = !signed_in ? <WaysIn /> : developer && <Start api={api} ask={setAsking} />
   return (
     <Page
       title={api.title ?? api.name}
@@ -308,8 +304,10 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
         )}
       </Section>
       {api.plans && <OfferedPlans plans={api.plans} usual={api.default_plan} />}
-      {developer && api.kind !== 'mcp' && <Call api={api} listed={operations} onTry={onTry} />}
-      {developer && asking && <Subscribe api={api} application={asked.get('key') ?? ''} onClose={() => setAsking(false)} />}
+      {developer && api.kind !== 'mcp' && !hasEnded(api) && <Call api={api} listed={operations} onTry={onTry} />}
+      {developer && asking !== undefined && (asking || takesCallers) && (
+        <Subscribe api={api} application={asking} onClose={() => setAsking(undefined)} />
+      )}
       {onTry && tried !== null && !loading.isLoading && (
         <Suspense>
           <Try
@@ -321,7 +319,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
               takesCallers
                 ? () => {
                     stopTrying()
-                    setAsking(true)
+                    setAsking('')
                   }
                 : undefined
             }

@@ -17,12 +17,13 @@ import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { ClientHops } from '../parts/hops'
 import { Listing } from '../parts/listing'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton, WriteSwitch } from '../parts/offer'
 import { numberOf, words } from '../parts/parse'
 import { Copyable, Hint, Page, Section, State, type Back } from '../parts/parts'
 import { AudiencePicker, ListPicker, Picker, ScopesPicker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { Routes } from '../parts/routes'
+import { SelfRegistered } from '../parts/self-registered'
 import { Form, Submit } from '../parts/submit'
 import { TypSelect, type Typ } from '../parts/typ'
 import { ClientUsage } from '../parts/usage'
@@ -68,9 +69,17 @@ const All = () => {
         ask={(page, signal) => call('get', '/admin/v1/clients', { query: page, signal })}
         search={t('clients.search')}
         rowKey={(c) => c.client_id}
-        empty={t('clients.empty')}
+        empty={<NoneYet text="clients.empty" next="clients.empty_next" />}
         columns={[
-          { head: t('common.name'), cell: (c) => <Ref of="clients" value={c.client_id} name={c.client_name} /> },
+          {
+            head: t('common.name'),
+            cell: (c) => (
+              <>
+                <Ref of="clients" value={c.client_id} name={c.client_name} />
+                <SelfRegistered of={c} />
+              </>
+            ),
+          },
           { head: t('clients.id'), cell: (c) => c.client_id },
           { head: t('clients.grants'), cell: (c) => (c.grant_types ?? []).map((g) => g.split(':').pop()).join(', ') },
           { head: t('common.created'), cell: (c) => moment(t, c.client_id_issued_at) },
@@ -169,7 +178,12 @@ const One = ({ id }: { id: string }) => {
     <RecordPage
       title={title}
       back={back}
-      state={<State on={c.enabled} />}
+      state={
+        <span>
+          <State on={c.enabled} />
+          <SelfRegistered of={c} />
+        </span>
+      }
       actions={
         <>
           <RevokeThese of={{ client_id: c.client_id }} />
@@ -272,7 +286,7 @@ const Approval = ({ of: c }: { of: Client }) => {
         {c.client_id_metadata_document ? (
           <Text size="sm">{t('documents.client')}</Text>
         ) : (
-          <Switch
+          <WriteSwitch
             label={t('clients.approved')}
             description={t('clients.approved_help')}
             checked={approve.isPending ? approve.variables : Boolean(c.approved)}
@@ -354,6 +368,13 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
   )
   const v = form.values
   const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id }, ...form.edit(patch) }), lists)
+  // A redirect URI is of use only with the code flow, so the first one brings that along.
+  const setRedirects = (uris: string[]) => {
+    const isFirst = !written(v.redirect_uris).length && written(uris).length > 0
+    if (isFirst && !v.grant_types.includes('authorization_code'))
+      form.set('grant_types', [...new Set([...v.grant_types, ...kinds.web.grant_types])])
+    form.set('redirect_uris', uris)
+  }
   return (
     <Section>
       <Form of={form} act={save}>
@@ -383,7 +404,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
         {(now.token_reuse || now.grant_types?.includes('client_credentials')) && (
           <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} {...form.flag('token_reuse')} />
         )}
-        <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
+        <Callbacks value={v.redirect_uris} onChange={setRedirects} form={form} />
         <Picker of="providers" label={t('clients.provider')} description={t('clients.provider_help')} {...form.pick('identity_provider')} />
         <ListPicker
           of="roles"

@@ -11,7 +11,7 @@ import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Listing, Rows, type Column } from '../parts/listing'
 import { NextStep } from '../parts/next-step'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { Copyable, Empty, Page, Section, Small, State, type Back } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Delete, RecordPage, Ref, refs, Unloaded } from '../parts/record'
@@ -130,7 +130,7 @@ const All = () => {
         ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })}
         rowKey={(g) => `${g.id} ${g.instance}`}
         search={t('common.search_names')}
-        empty={t('gateways.empty')}
+        empty={<NoneYet text="gateways.empty" next="gateways.empty_next" />}
         columns={[
           {
             head: t('common.name'),

@@ -10,6 +10,7 @@ import { useEdit } from '../parts/form'
 import { boundOf, boundToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
 import { Copyable, Page, Section, State } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { kinds } from '../parts/references'
 import { RoleMappingInput } from '../parts/rows-input'
@@ -179,6 +180,9 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
     lists,
     () => exists || go(kinds.providers.page(v.name)),
   )
+  const tags = (name: 'forward_parameters' | 'second_factor_acr' | 'second_factor_amr') => (
+    <TagsInput label={t(`providers.${name}`)} description={t(`providers.${name}_help`)} {...form.pick(name)} />
+  )
   return (
     <Form of={form} act={save}>
       <Section title={t('stores.where')}>
@@ -253,11 +257,21 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
               {...form.text('metadata')}
             />
           )}
-          {!saml && <TagsInput label={t('providers.forward_parameters')} {...form.pick('forward_parameters')} />}
-          <TagsInput label={t('providers.second_factor_acr')} {...form.pick('second_factor_acr')} />
-          <TagsInput label={t('providers.second_factor_amr')} {...form.pick('second_factor_amr')} />
-          <Checkbox label={t('providers.local_logout')} {...form.flag('local_logout')} />
           {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+        </Stack>
+      </Section>
+      <Section title={t('providers.logins')}>
+        <Stack>
+          {!saml && tags('forward_parameters')}
+          {tags('second_factor_acr')}
+          {!saml && tags('second_factor_amr')}
+          <Checkbox label={t('providers.local_logout')} {...form.flag('local_logout')} />
+          <ListPicker
+            of="clients"
+            label={t('providers.assertion_clients')}
+            description={t('providers.assertion_clients_help')}
+            {...form.pick('assertion_clients')}
+          />
         </Stack>
       </Section>
       <Section title={t('issuers.private')}>
@@ -278,7 +292,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
           <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
           <Checkbox label={t('providers.make_developers')} disabled={!v.provision} {...form.flag('make_developers')} />
           <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
-          <Checkbox label={t('providers.keep_subjects')} {...form.flag('keep_subjects')} />
+          <Checkbox label={t('providers.keep_subjects')} description={t('providers.keep_subjects_help')} {...form.flag('keep_subjects')} />
           <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
           <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
           {exists && (v.issuer !== now.issuer || v.subject_claim !== form.base.subject_claim) && (
@@ -293,11 +307,6 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
             autosize
             minRows={2}
             {...form.text('claim_mapping')}
-          />
-          <TagsInput
-            label={t('providers.assertion_clients')}
-            description={t('providers.assertion_clients_help')}
-            {...form.pick('assertion_clients')}
           />
         </Stack>
       </Section>

@@ -10,7 +10,7 @@ import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { lines } from '../parts/parse'
 import { Page, Section, State, To, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
@@ -45,7 +45,7 @@ const All = () => {
         ask={(page, signal) => call('get', '/admin/v1/trusted-issuers', { query: page, signal })}
         search={t('common.search_names')}
         rowKey={(i) => i.name}
-        empty={t('issuers.empty')}
+        empty={<NoneYet text="issuers.empty" next="issuers.empty_next" />}
         columns={[
           {
             head: t('issuers.issuer'),

@@ -9,7 +9,7 @@ import { Check } from '../parts/check'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { Page, Section, State, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
@@ -43,7 +43,7 @@ const All = () => {
         ask={(page, signal) => call('get', '/admin/v1/kerberos-realms', { query: page, signal })}
         search={t('common.search_names')}
         rowKey={(r) => r.name}
-        empty={t('kerberos.empty')}
+        empty={<NoneYet text="kerberos.empty" next="kerberos.empty_next" />}
         columns={[
           { head: t('kerberos.realm'), cell: (r) => <Ref of="realms" value={r.name} /> },
           { head: t('kerberos.services'), cell: (r) => r.services.join(', ') },

@@ -4,13 +4,16 @@ import { useState } from 'react'
 import { Link } from 'wouter'
 import { call, collect } from '../api/client'
 import type { components } from '../api/schema'
+import { titleIn } from '../parts/catalogue'
 import { Failure } from '../parts/failure'
 import { Rows, type Column } from '../parts/listing'
+import { useMayWrite } from '../parts/offer'
 import { Hint, Section } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
 import { kinds } from '../parts/references'
 import { nameOf, Review, shorten } from '../parts/review'
 import { useOwns, useRights } from '../parts/session'
+import { titleOf } from '../parts/subscriptions'
 import { Task, TaskLink } from '../parts/task'
 import { useWaiting } from '../parts/waiting'
 import { count, moment, useText } from '../text/text'
@@ -29,6 +32,7 @@ export const Waiting = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
   const t = useText()
   const { admin } = useRights()
   const owns = useOwns()
+  const mayWrite = useMayWrite()
   const [receipt, setReceipt] = useState<Schemas['Revocation']>()
   const waiting = useWaiting()
   const unconfirmed = useQuery({
@@ -50,15 +54,15 @@ export const Waiting = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
   )
   return (
     <>
-      {!(isEmpty && (hidesEmpty || waiting.isPending || unconfirmed.isPending)) && (
-        <Section title={t('home.waiting')} actions={all}>
+      {!(isEmpty && (hidesEmpty || !mayWrite || waiting.isPending || unconfirmed.isPending)) && (
+        <Section title={t(mayWrite ? 'home.waiting' : 'home.undecided')} actions={all}>
           <Failure error={error} />
           {isEmpty && <Hint>{t('home.nothing_waits')}</Hint>}
           <ul className="tasks">
             {requests.slice(0, mostTasks).map((s) => (
               <Task
                 key={s.id}
-                text={t(s.state === 'active' ? 'home.asks_more' : 'home.asks', { name: shorten(nameOf(s)), api: s.api })}
+                text={t(s.state === 'active' ? 'home.asks_more' : 'home.asks', { name: shorten(nameOf(s)), api: titleOf(s) })}
                 note={[shorten(s.requester?.name ?? s.requester?.username ?? ''), moment(t, s.updated_at)].filter(Boolean).join(' · ')}
               >
                 <Review of={s} report={setReceipt} />
@@ -66,12 +70,15 @@ export const Waiting = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
             ))}
             {requests.length > mostTasks && (
               <Task text={t('home.more_requests')}>
-                <TaskLink to="/subscriptions" label={t('subs.review')} />
+                <TaskLink to="/subscriptions" label={t(mayWrite ? 'subs.review' : 'home.view')} />
               </Task>
             )}
             {apis.slice(0, mostTasks).map((a) => (
-              <Task key={a.name} text={t(admin ? 'home.api_waits' : 'home.own_api_waits', { api: shorten(a.name) })}>
-                <TaskLink to={kinds.apis.page(a.name)} label={t(admin ? 'apis.review' : 'home.view')} />
+              <Task
+                key={a.name}
+                text={t(!mayWrite ? 'home.any_api_waits' : admin ? 'home.api_waits' : 'home.own_api_waits', { api: shorten(titleIn(a)) })}
+              >
+                <TaskLink to={kinds.apis.page(a.name)} label={t(admin && mayWrite ? 'apis.review' : 'home.view')} />
               </Task>
             ))}
             {apis.length > mostTasks && (
@@ -87,7 +94,7 @@ export const Waiting = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
                   .map((u) => shorten(u.username))
                   .join(', ')}
               >
-                <TaskLink to="/users" label={t('home.review_accounts')} />
+                <TaskLink to="/users" label={t(mayWrite ? 'home.review_accounts' : 'home.view')} />
               </Task>
             )}
           </ul>
@@ -126,7 +133,7 @@ export const BusyAPIs = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
       cell: (u) => (
         <>
           <Anchor component={Link} href={`${kinds.apis.page(u.api)}?tab=usage`} mr="xs">
-            {u.api}
+            {titleOf(u)}
           </Anchor>
           {failingOf(u) > 0 && <Badge color="red">{t('home.failing', { share: percent(failingOf(u)) })}</Badge>}
         </>

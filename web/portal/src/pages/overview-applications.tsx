@@ -61,8 +61,8 @@ export const OwnApplications = () => {
 
   const open = data.items.flatMap((a, i) =>
     (openUsages[i].data ?? []).map((usage) => {
-      const { api, api_deprecated, api_sunset_at } = usage
-      const s: Access = { id: `${a.id}/${api}`, api, application: a.id, state: 'active', api_deprecated, api_sunset_at }
+      const { api, api_title, api_deprecated, api_sunset_at } = usage
+      const s: Access = { id: `${a.id}/${api}`, api, api_title, application: a.id, state: 'active', api_deprecated, api_sunset_at }
       return { a, s, usage }
     }),
   )

@@ -40,18 +40,27 @@ export type Application = Awaited<ReturnType<typeof readApplications>>['items'][
 
 export type Todo = { text: string; note?: string; tone?: 'red' | 'yellow'; to: string; label: string }
 
-/** listExpiring returns an application's secrets and API keys that expire within a month, or have done so within the last. */
+/**
+ * listExpiring returns an application's secrets and API keys that expire within a month, or have done so within the last. One that was
+ * made for a short time is listed only in its last quarter.
+ */
 const listExpiring = (t: Texts, a: Application): Todo[] =>
   [
     ...a.keys.map((k) => ({
       what: t('home.secret', { type: t(`apps.type.${k.key_type}`) }),
+      since: k.created_at, // its secret may be younger
       at: k.consumer_secret_expires_at,
       to: `${pageOf(a.id)}/${encodeURIComponent(k.id)}`,
     })),
-    ...a.apiKeys.map((k) => ({ what: t('home.api_key', { name: k.name ?? k.id }), at: k.expires_at, to: `${pageOf(a.id)}?tab=api-keys` })),
-  ].flatMap(({ what, at, to }) => {
-    const left = (at ?? 0) - Date.now() / 1000
-    if (Math.abs(left) > soon) return []
+    ...a.apiKeys.map((k) => ({
+      what: t('home.api_key', { name: k.name ?? k.id }),
+      since: k.created_at,
+      at: k.expires_at,
+      to: `${pageOf(a.id)}?tab=api-keys`,
+    })),
+  ].flatMap(({ what, since, at = 0, to }) => {
+    const left = at - Date.now() / 1000
+    if (Math.abs(left) > soon || left > Math.max(at - since, 0) / 4) return []
     return {
       text: t(left > 0 ? 'home.expires' : 'home.expired', { what, time: moment(t, at) }),
       note: a.name,
@@ -66,7 +75,12 @@ export const listTroubles = (t: Texts, a: Application) => {
   const todos = listExpiring(t, a)
   const about = { note: a.name, to: pageOf(a.id) }
   if (a.suspended)
-    todos.push({ ...about, text: t(a.enabled === false ? 'home.disabled' : 'home.suspended'), tone: 'red', label: t('home.view') })
+    todos.push({
+      ...about,
+      text: t(a.undeleted ? 'home.undeleted' : a.enabled === false ? 'home.disabled' : 'home.suspended'),
+      tone: 'red',
+      label: t('home.view'),
+    })
   if (a.known_secrets) todos.push({ ...about, text: t('home.known_secrets'), tone: 'yellow', label: t('home.replace') })
   return todos
 }
@@ -102,7 +116,7 @@ export const listTodos = (t: Texts, a: Application, s: Access, usage?: Usage) =>
     const hasEnded = (s.api_sunset_at ?? Infinity) * 1000 <= Date.now()
     const text = t(hasEnded ? 'home.ended' : s.api_sunset_at ? 'home.ends' : 'home.deprecated', { api, time: moment(t, s.api_sunset_at) })
     todos.push({ text, note: a.name, tone: hasEnded ? 'red' : 'yellow', to: entryPage(s.api), label: t('home.view_api') })
-  } else if (!a.keys.length && !a.apiKeys.length) {
+  } else if (!a.keys.length && !a.apiKeys.length && !a.suspended) {
     todos.push({
       text: t('home.no_key', { api }),
       note: a.name,

@@ -3,6 +3,7 @@ import { useQueries } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link } from 'wouter'
 import { base, call } from '../api/client'
+import { useMayWrite } from '../parts/offer'
 import { Loading, Page, State } from '../parts/parts'
 import { QuorumWarning, useStatus } from '../parts/quorum'
 import { useRights, type Right } from '../parts/session'
@@ -81,7 +82,8 @@ const laterSteps: Step[] = [
 /** useSteps returns the steps that the user may take, and whether each is done. */
 const useSteps = (all: Step[]) => {
   const rights = useRights()
-  const steps = all.filter((step) => rights[step.who])
+  const mayWrite = useMayWrite()
+  const steps = all.filter((step) => mayWrite && rights[step.who])
   const checks = useQueries({
     queries: steps.map((step) => ({ queryKey: ['done', step.to], queryFn: () => step.done?.() ?? false, staleTime: 0, retry: false })),
   })
@@ -101,7 +103,7 @@ const Overview = () => {
   }
   const leads = !(admin && hidden) && first.some((step) => step.isKnown && !step.isDone)
   const status = useStatus()
-  if (!first.length)
+  if (!apis && !developer)
     return (
       <Page title={t('overview.title')} intro={t('overview.nothing')}>
         {null}
@@ -143,7 +145,7 @@ const Overview = () => {
       {apis && <BusyAPIs hidesEmpty={leads} />}
       {developer && !admin && <OwnApplications />}
       {admin && <Dashboard />}
-      {admin && !leads && steps}
+      {admin && !leads && first.length > 0 && steps}
       {admin && later.length > 0 && (
         <>
           <Title order={2} size="h5">

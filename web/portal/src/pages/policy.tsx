@@ -11,8 +11,10 @@ import { numberOf, words } from '../parts/parse'
 import { Loading, Page, Section } from '../parts/parts'
 import { AudiencePicker } from '../parts/picker'
 import { isLoaded } from '../parts/record'
+import { PemInput } from '../parts/server-tls'
 import { SessionContext } from '../parts/session'
 import { Form, Submit } from '../parts/submit'
+import { localTime, secondsOf } from '../parts/time'
 import { useText } from '../text/text'
 
 const times = [
@@ -31,6 +33,7 @@ const demands = [
 ] as const
 const scopes = ['narrow_user_scopes', 'narrow_scopes', 'refuse_unknown_scopes'] as const
 const others = ['wso2_compatibility', 'session_management', 'id_jag', 'wso2_gateways'] as const
+const formerEndpoints = ['former_token_endpoint', 'former_userinfo_endpoint'] as const
 
 const lists = ['tenants'] as const
 const read = (id: string) => call('get', '/admin/v1/tenants/{id}', { path: { id } })
@@ -60,6 +63,9 @@ const valuesOf = ({ client_id_metadata_documents: allowed = 'off', ...now }: Ten
   default_audience: now.default_audience ?? '',
   redirect_schemes: (now.redirect_schemes ?? []).join(' '),
   claim_rules: rulesToRows(now.claim_rules),
+  former_keys: now.former_keys ? JSON.stringify(now.former_keys, null, 2) : '',
+  former_keys_until: now.former_keys_until ? localTime(now.former_keys_until) : '',
+  ...each(formerEndpoints, (name) => now[name] ?? ''),
   documents: Array.isArray(allowed) ? ('listed' as const) : allowed,
   client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '',
 })
@@ -70,6 +76,9 @@ const bodyOf = ({ documents, ...v }: ReturnType<typeof valuesOf>) => ({
   default_audience: v.default_audience || null,
   redirect_schemes: words(v.redirect_schemes),
   claim_rules: rulesOf(v.claim_rules),
+  former_keys: v.former_keys.trim() || null,
+  former_keys_until: (v.former_keys.trim() && secondsOf(v.former_keys_until)) || null,
+  ...each(formerEndpoints, (name) => v[name].trim() || null),
   client_id_metadata_documents: documents === 'listed' ? words(v.client_id_metadata_documents) : documents,
 })
 
@@ -152,6 +161,24 @@ const Settings = ({ now }: { now: Tenant }) => {
             description={t('policy.redirect_schemes_help')}
             {...form.text('redirect_schemes')}
           />
+        </Stack>
+      </Section>
+      <Section title={t('policy.former')} intro={t('policy.former_help')}>
+        <Stack gap="sm">
+          <PemInput label={t('policy.former_keys')} description={t('policy.former_keys_help')} {...form.text('former_keys')} />
+          {form.values.former_keys.trim() && (
+            <TextInput
+              label={t('policy.former_keys_until')}
+              description={t('policy.former_keys_until_help')}
+              type="datetime-local"
+              max="9999-12-30T23:59"
+              required
+              {...form.text('former_keys_until')}
+            />
+          )}
+          {formerEndpoints.map((name) => (
+            <TextInput key={name} label={t(`policy.${name}`)} description={t(`policy.${name}_help`)} type="url" {...form.text(name)} />
+          ))}
         </Stack>
       </Section>
       <Submit />

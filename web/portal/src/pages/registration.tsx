@@ -9,7 +9,7 @@ import { DurationInput } from '../parts/duration'
 import { Failure } from '../parts/failure'
 import { useEdit, useForm } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { numberOf, wholeOf } from '../parts/parse'
 import { Loading, Page, Section } from '../parts/parts'
 import { ListPicker } from '../parts/picker'
@@ -42,7 +42,7 @@ const Registration = () => {
           of={[...lists, 'tokens']}
           ask={(page, signal) => call('get', '/admin/v1/initial-access-tokens', { query: { ...page, limit: fewRows }, signal })}
           rowKey={(x) => x.id}
-          empty={t('registration.empty')}
+          empty={<NoneYet text="registration.empty" next="registration.empty_next" />}
           columns={[
             { head: t('tenants.id'), cell: (x) => x.id },
             { head: t('registration.left'), cell: (x) => (x.uses_left === undefined ? t('registration.any') : count(t, x.uses_left)) },

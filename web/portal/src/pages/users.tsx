@@ -9,7 +9,7 @@ import { Dialog } from '../parts/dialog'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Listing, Rows } from '../parts/listing'
-import { WriteButton } from '../parts/offer'
+import { NoneYet, WriteButton } from '../parts/offer'
 import { Page, Section, State } from '../parts/parts'
 import { Ref } from '../parts/record'
 import { Routes } from '../parts/routes'
@@ -18,7 +18,8 @@ import { moment, useText } from '../text/text'
 import { SignUpSettings, Unapproved } from './sign-up'
 import { heldRoles, lists, OneUser, unlocking } from './user'
 
-const builtInRoles = ['admin', 'api-developer', 'developer', 'partner'] as const
+const reader = 'keyraft-reader'
+const builtInRoles = ['admin', reader, 'api-developer', 'developer', 'partner'] as const
 
 const Users = () => <Routes of={{ '/users/:id': OneUser }} list={All} />
 export default Users
@@ -47,7 +48,7 @@ const All = () => {
         ask={(page, signal) => call('get', '/admin/v1/users', { query: { ...page, order: 'name' }, signal })}
         search={t('users.search')}
         rowKey={(u) => u.id}
-        empty={t('users.empty')}
+        empty={<NoneYet text="users.empty" next="users.empty_next" />}
         columns={[
           { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
           { head: t('users.full_name'), cell: (u) => u.name ?? '' },
@@ -105,12 +106,15 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
     email: '',
     name: '',
     admin: false,
+    [reader]: false,
     'api-developer': false,
     developer: false,
     partner: false,
     must_change_password: true,
   })
   const v = form.values
+  const found = useGet(['roles', 'has', reader], '/admin/v1/roles', { query: { search: reader } }, { enabled: opened })
+  const lacksReaders = found.data?.items.every((role) => role.name !== reader) // as at feature level 1
   const create = useAct(
     () => {
       const roles = builtInRoles.filter((name) => v[name])
@@ -144,9 +148,11 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           {...form.text('password')}
         />
         <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
-        {builtInRoles.map((role) => (
-          <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
-        ))}
+        {builtInRoles
+          .filter((role) => role !== reader || !lacksReaders)
+          .map((role) => (
+            <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
+          ))}
         <Submit label={t('common.create')} />
       </Form>
     </Dialog>

@@ -1,4 +1,4 @@
-import { NativeSelect, Switch, TextInput } from '@mantine/core'
+import { NativeSelect, TextInput } from '@mantine/core'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
@@ -9,7 +9,7 @@ import { Danger, Dialog, Once } from './dialog'
 import { Failure } from './failure'
 import { useForm } from './form'
 import { Listing } from './listing'
-import { WriteButton } from './offer'
+import { NoneYet, WriteButton, WriteSwitch } from './offer'
 import { Section, Small } from './parts'
 import { SessionContext } from './session'
 import { Form, Submit } from './submit'
@@ -30,6 +30,7 @@ const remove = (id: string | undefined, token: string) =>
 
 const lists = ['admin-tokens'] as const
 const lives = [1, 30, 365]
+const limits = ['read_only', 'revoke_only', 'backup_only'] as const // a token has at most one
 
 /** AdminTokens lists admin tokens with their names and expiry times, and lets the user revoke them. */
 export const AdminTokens = ({ tenant }: { tenant?: string }) => {
@@ -51,7 +52,7 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
         ask={({ cursor }, signal) => list(tenant, { cursor }, signal)}
         rowKey={(x) => x.id}
         sortBy={(x) => x.name ?? ''}
-        empty={t('tokens.empty')}
+        empty={<NoneYet text="tokens.empty" next="tokens.empty_next" />}
         columns={[
           {
             head: t('common.name'),
@@ -107,7 +108,7 @@ const ByAccount = () => {
   return (
     now.data && (
       <>
-        <Switch
+        <WriteSwitch
           mt="md"
           label={t('tokens.accounts')}
           description={t('tokens.accounts_help')}
@@ -123,16 +124,14 @@ const ByAccount = () => {
 
 const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; done: (token: string) => void }) => {
   const t = useText()
-  const form = useForm({ name: '', days: '365', backup_only: false, read_only: false, revoke_only: false })
+  const form = useForm({ name: '', days: '365', may: '' as '' | (typeof limits)[number] })
   const v = form.values
   const create = useAct(
     () =>
       make(tenant, {
         name: v.name,
         ttl: Number(v.days) * 86_400 || undefined,
-        backup_only: v.backup_only || undefined,
-        read_only: v.read_only || undefined,
-        revoke_only: v.revoke_only || undefined,
+        ...(v.may && { [v.may]: true }),
       }),
     lists,
     (x) => {
@@ -152,9 +151,14 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
           ]}
           {...form.text('days')}
         />
-        <Switch label={t('tokens.read_only')} {...form.flag('read_only')} />
-        <Switch label={t('tokens.revoke_only')} {...form.flag('revoke_only')} />
-        {!tenant && <Switch label={t('tokens.backup_only')} {...form.flag('backup_only')} />}
+        <NativeSelect
+          label={t('tokens.rights')}
+          data={[
+            { value: '', label: t('tokens.everything') },
+            ...limits.filter((value) => !tenant || value !== 'backup_only').map((value) => ({ value, label: t(`tokens.${value}`) })),
+          ]}
+          {...form.text('may')}
+        />
         <Submit label={t('common.create')} />
       </Form>
     </Dialog>

@@ -1,26 +1,24 @@
-import { Checkbox, Code, Group, NativeSelect, TagsInput, Text, TextInput } from '@mantine/core'
+import { Checkbox, Group, NativeSelect, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQueries, useQuery } from '@tanstack/react-query'
 import { Fragment, useState } from 'react'
 import { call } from '../api/client'
-import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { useAct } from './act'
-import { useEntry, type EntryPage } from './catalogue'
-import { Danger, Dialog, Once } from './dialog'
+import { ShownAPIKey } from './api-key-shown'
+import { useTitle } from './catalogue'
+import { Danger, Dialog } from './dialog'
 import { Failure } from './failure'
 import { useForm } from './form'
 import { Rows } from './listing'
 import { WriteButton } from './offer'
-import { useOperations, type Operation } from './openapi'
 import { Empty, Section, Small, State } from './parts'
 import { ListPicker } from './picker'
 import { Receipt } from './receipt'
 import { Ref } from './record'
 import { finder } from './references'
-import { anyPath, firstToTry, metSet, requestFor } from './request'
-import { quote } from './snippets'
 import { Form, Submit } from './submit'
+import { useSubscriptions } from './subscriptions'
 
 type KeyType = components['schemas']['APIKey']['key_type']
 type NewKey = components['schemas']['NewAPIKey']
@@ -30,12 +28,12 @@ const lists = ['applications'] as const
 const lifetimes = [30, 90, 365, 0] // days; 0: never expires
 
 /** useOffered returns those of the named APIs for which the application may have API keys. */
-const useOffered = (id: string, names: string[]) =>
+const useOffered = (id: string, names: string[], key_type: KeyType) =>
   useQueries({
     queries: names.map((search) => ({
-      queryKey: ['applications', id, 'apis', search],
+      queryKey: ['applications', id, 'apis', search, key_type],
       queryFn: ({ signal }: { signal: AbortSignal }) =>
-        call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, query: { limit: 100, search }, signal }),
+        call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, query: { limit: 100, search, key_type }, signal }),
     })),
   }).flatMap((found, i) => found.data?.items.filter((a) => a.name === names[i]) ?? [])
 
@@ -45,10 +43,7 @@ export const useAPIKeys = (id: string) =>
     queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items,
   })
 
-const TitledAPI = ({ name }: { name: string }) => {
-  const { title, version } = useEntry(name).data ?? {}
-  return <Ref of="catalogue" value={name} name={title && [title, version].filter(Boolean).join(' ')} />
-}
+const TitledAPI = ({ name }: { name: string }) => <Ref of="catalogue" value={name} name={useTitle(name)} />
 
 /** APIKeys lists an application's API keys, and creates, regenerates and revokes them. */
 export const APIKeys = ({ id, isSuspended }: { id: string; isSuspended?: boolean }) => {
@@ -147,7 +142,7 @@ export const APIKeys = ({ id, isSuspended }: { id: string; isSuspended?: boolean
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}
       {creating && <NewAPIKey id={id} onClose={() => setCreating(false)} />}
-      {made && <Shown made={made} onClose={() => setMade(undefined)} />}
+      {made && <ShownAPIKey made={made} onClose={() => setMade(undefined)} />}
     </>
   )
 }
@@ -157,31 +152,36 @@ type NewProps = { id: string; api?: string; type?: KeyType; onClose: () => void 
 /** NewAPIKey creates an API key of the application `id`, at first only for `api` if that is given, and shows it once. */
 export const NewAPIKey = (props: NewProps) => {
   const [made, setMade] = useState<NewKey>()
-  return made ? <Shown made={made} onClose={props.onClose} /> : <Create {...props} done={setMade} />
+  return made ? <ShownAPIKey made={made} onClose={props.onClose} /> : <Create {...props} done={setMade} />
 }
 
-const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { done: (key: NewKey) => void }) => {
+const Create = ({ id, api, type, onClose, done }: NewProps & { done: (key: NewKey) => void }) => {
   const t = useText()
+  const active = useSubscriptions(id).data?.filter((s) => s.state === 'active') ?? []
+  const usualType = active.length > 0 && active.every((s) => s.key_type === 'SANDBOX') ? 'SANDBOX' : 'PRODUCTION'
   const form = useForm({
     apis: api ? [api] : [],
     name: '',
-    key_type: type,
+    at_subscriptions: false,
+    key_type: type ?? usualType,
     expires_in: '90',
     networks: [] as string[],
     scopes: undefined as string[] | undefined,
   })
   const v = form.values
   const find = finder(
-    (r) => call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, ...r }),
-    (a) => ({ value: a.name, name: a.name }),
+    ({ query, signal }) =>
+      call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, query: { ...query, key_type: v.key_type }, signal }),
+    (a) => ({ value: a.name, name: a.title ?? a.name, detail: a.title && a.name }),
   )
-  const scopes = [...new Set(useOffered(id, v.apis).flatMap((a) => a.scopes))]
+  const scopes = [...new Set(useOffered(id, v.apis, v.key_type).flatMap((a) => a.scopes))]
   const create = useAct(
     () =>
       call('post', '/devportal/v1/applications/{id}/api-keys', {
         path: { id },
         body: {
           apis: v.apis,
+          at_subscriptions: v.at_subscriptions || undefined,
           name: v.name || undefined,
           key_type: v.key_type,
           expires_in: Number(v.expires_in) * 86400,
@@ -202,6 +202,7 @@ const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { do
           {...form.text('key_type')}
         />
         <ListPicker
+          key={v.key_type}
           of="catalogue"
           find={find}
           label={t('api_keys.only_apis')}
@@ -211,6 +212,11 @@ const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { do
             form.set('apis', apis)
             form.set('scopes', undefined)
           }}
+        />
+        <Checkbox
+          label={t('api_keys.at_subscriptions')}
+          description={t('api_keys.at_subscriptions_help')}
+          {...form.flag('at_subscriptions')}
         />
         {scopes.length > 0 && (
           <Checkbox.Group
@@ -240,45 +246,5 @@ const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { do
         <Submit label={t('common.create')} />
       </Form>
     </Dialog>
-  )
-}
-
-/** exampleFor returns an operation that an API key with these scopes may call, if there is one, and the address that it is below. */
-const exampleFor = (api: EntryPage | null | undefined, operations: Operation[], scopes: string[]) => {
-  if (api?.kind === 'mcp') return { address: api.audience?.[0], operation: { ...anyPath, target: '' } }
-  const all = operations.length ? operations : [anyPath]
-  const allowed = all.filter((o) => !o.public && !o.users_only && metSet(o, scopes))
-  return { address: api?.address, operation: firstToTry(allowed.length ? allowed : all, scopes) }
-}
-
-/** Shown shows a new key once, with a command that uses it. */
-const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
-  const t = useText()
-  const first = useGet(
-    ['applications', made.application, 'first api'],
-    '/devportal/v1/subscriptions',
-    { query: { application: made.application } },
-    { enabled: made.apis.length === 0 },
-  ).data?.items.find((s) => s.state === 'active')?.api
-  const api = useEntry(made.apis[0] ?? first).data
-  const header = api?.api_key_header?.split(',')[0].trim() || made.header
-  const value = header.toLowerCase() === 'authorization' ? `Bearer ${made.key}` : made.key
-  const { address, operation } = exampleFor(api, useOperations(api).operations, made.scopes)
-  const { code, variables } = requestFor(address, api?.context ?? '', operation, quote(`${header}: ${value}`))
-  return (
-    <Once
-      title={t('api_keys.key')}
-      values={[
-        { label: t('api_keys.key'), value: made.key ?? '' },
-        { label: t('gateways.request'), value: code },
-      ]}
-      onClose={onClose}
-    >
-      {variables.length > 0 && (
-        <Text size="sm">
-          {t('examples.variables')} <Code>{variables.join(' ')}</Code>
-        </Text>
-      )}
-    </Once>
   )
 }

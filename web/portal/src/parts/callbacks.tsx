@@ -23,11 +23,13 @@ export const Callbacks = ({
   onChange,
   form,
   required,
+  description,
 }: {
   value: string[]
   onChange: (lines: string[]) => void
   form: Form
   required?: boolean
+  description?: string
 }) => {
   const t = useText()
   const [typing, setTyping] = useState<number>()
@@ -63,7 +65,7 @@ export const Callbacks = ({
         </Input.Label>
       </Box>
       <Text size="xs" c="dimmed" mb={6}>
-        {t('clients.redirects_help')}
+        {description ?? t('clients.redirects_help')}
       </Text>
       <Stack gap="xs">
         {shown.map((line, i) => {

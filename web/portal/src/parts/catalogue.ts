@@ -20,6 +20,13 @@ export const useEntry = (name: string | null) =>
       }),
   })
 
+/** titleIn returns what people call an API: its title and version, or else its name. */
+export const titleIn = (api: { name: string; title?: string; version?: string }) =>
+  api.title ? [api.title, api.version].filter(Boolean).join(' ') : api.name
+
+/** useTitle is titleIn for an API of which only the name is known. */
+export const useTitle = (name: string) => titleIn(useEntry(name).data ?? { name })
+
 /** useCatalogueScopes returns the scopes of the catalogue's first APIs, as suggestions. */
 export const useCatalogueScopes = () =>
   useQuery({

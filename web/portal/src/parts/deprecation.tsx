@@ -5,18 +5,34 @@ import { call } from '../api/client'
 import { moment, useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
 import { useAct } from './act'
-import { entryPage, useEntry } from './catalogue'
+import { entryPage, useEntry, useTitle } from './catalogue'
 import { Dialog } from './dialog'
 import { Failure } from './failure'
 import { useEdit } from './form'
 import { idOf } from './mapping'
 import { WriteButton } from './offer'
+import { State } from './parts'
 import { Form, Submit } from './submit'
 import { localTime, secondsOf } from './time'
 
 type Retiring = { deprecated?: boolean; sunset_at?: number }
 
 export const hasEnded = (of: Retiring) => of.sunset_at !== undefined && of.sunset_at * 1000 <= Date.now()
+
+/** takesNewCallers reports whether a further application can get an API. An open one takes them until its sunset. */
+export const takesNewCallers = (of: Retiring & { subscription: string }) => !hasEnded(of) && (!of.deprecated || of.subscription === 'open')
+
+/** APIState says whether gateways serve an API, and what keeps them from that. */
+export const APIState = ({ of }: { of: Retiring & { enabled: boolean; unconfirmed?: boolean } }) => {
+  const t = useText()
+  if (of.enabled && hasEnded(of)) return <State on={false} no={t('sunset.retired')} />
+  return (
+    <span>
+      {of.enabled && of.unconfirmed ? <Badge color="yellow">{t('apis.waits')}</Badge> : <State on={of.enabled} />}
+      <DeprecatedBadge of={of} />
+    </span>
+  )
+}
 
 /** DeprecatedBadge marks an API that is being retired. */
 export const DeprecatedBadge = ({ of }: { of: Retiring }) => {
@@ -29,6 +45,8 @@ export const DeprecatedBadge = ({ of }: { of: Retiring }) => {
     </Badge>
   )
 }
+
+const APITitle = ({ name }: { name: string }) => useTitle(name)
 
 /** DeprecationNotice says what a deprecation means for the API's callers, and where they can go. */
 export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string } }) => {
@@ -43,7 +61,7 @@ export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string 
           {' '}
           {t('sunset.successor')}{' '}
           <Anchor component={Link} href={entryPage(of.successor)} size="sm" c="inherit" fw={600} underline="always">
-            {of.successor}
+            <APITitle name={of.successor} />
           </Anchor>
         </>
       )}

@@ -1,4 +1,4 @@
-import { Stack, TextInput } from '@mantine/core'
+import { Stack } from '@mantine/core'
 import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
@@ -9,7 +9,7 @@ import { useForm } from './form'
 import { Rows } from './listing'
 import { useNewest } from './meanwhile'
 import { WriteButton } from './offer'
-import { Empty, Hint, Section } from './parts'
+import { Empty, Section } from './parts'
 import { Picker } from './picker'
 import { Receipt } from './receipt'
 import { Ref } from './record'
@@ -34,9 +34,16 @@ export const ClientHops = ({ client: c }: { client: Client }) => {
     setReceipt(await call('get', '/admin/v1/receipt', {}))
   }
   return (
-    <Section title={t('hops.title')}>
+    <Section
+      title={t('hops.title')}
+      intro={t('hops.intro')}
+      actions={
+        <WriteButton size="xs" variant="light" onClick={() => setAdding(true)}>
+          {t('hops.new')}
+        </WriteButton>
+      }
+    >
       <Stack>
-        <Hint>{t('hops.intro')}</Hint>
         {hops.length === 0 ? (
           <Empty>{t('hops.empty')}</Empty>
         ) : (
@@ -63,11 +70,6 @@ export const ClientHops = ({ client: c }: { client: Client }) => {
             ]}
           />
         )}
-        <div>
-          <WriteButton variant="light" onClick={() => setAdding(true)}>
-            {t('hops.new')}
-          </WriteButton>
-        </div>
         {receipt && <Receipt of={receipt} waiting={false} />}
       </Stack>
       <Dialog title={t('hops.new')} opened={isAdding} onClose={() => setAdding(false)}>
@@ -88,8 +90,8 @@ const NewHop = ({ client, done }: { client: Client; done: () => void }) => {
     <Form of={form} act={create}>
       <Picker of="scopes" label={t('hops.from')} description={t('hops.from_help')} required data-autofocus {...form.pick('from')} />
       <Picker of="scopes" label={t('hops.to')} description={t('hops.to_help')} required {...form.pick('to')} />
-      <TextInput label={t('hops.from_api')} description={t('hops.api_help')} {...form.text('from_api')} />
-      <TextInput label={t('hops.to_api')} description={t('hops.api_help')} {...form.text('to_api')} />
+      <Picker of="apis" label={t('hops.from_api')} description={t('hops.api_help')} {...form.pick('from_api')} />
+      <Picker of="apis" label={t('hops.to_api')} description={t('hops.api_help')} {...form.pick('to_api')} />
       <Submit label={t('common.create')} />
     </Form>
   )

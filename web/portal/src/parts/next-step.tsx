@@ -2,22 +2,23 @@ import { Group, Paper, Text } from '@mantine/core'
 import { Link } from 'wouter'
 import { useGet } from '../api/queries'
 import { useText } from '../text/text'
-import { WriteButton } from './offer'
+import { useMayWrite, WriteButton } from './offer'
 import { useRights } from './session'
 
 /** NextStep says what usually comes after this page, and leads there. */
-export const NextStep = ({ text, label, to }: { text: string; label: string; to: string }) => (
-  <Paper p="md" bg="var(--mantine-primary-color-light)">
-    <Group justify="space-between">
-      <Text size="sm" style={{ flex: '1 1 16rem' }}>
-        {text}
-      </Text>
-      <WriteButton component={Link} href={to} size="xs">
-        {label}
-      </WriteButton>
-    </Group>
-  </Paper>
-)
+export const NextStep = ({ text, label, to }: { text: string; label: string; to: string }) =>
+  useMayWrite() && (
+    <Paper p="md" bg="var(--mantine-primary-color-light)">
+      <Group justify="space-between">
+        <Text size="sm" style={{ flex: '1 1 16rem' }}>
+          {text}
+        </Text>
+        <WriteButton component={Link} href={to} size="xs">
+          {label}
+        </WriteButton>
+      </Group>
+    </Paper>
+  )
 
 /** useGatewayStep returns the step that leads an operator to the first gateway, until one is connected. */
 export const useGatewayStep = () => {

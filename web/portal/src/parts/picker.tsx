@@ -72,7 +72,8 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
   const store = useCombobox({ opened: isAsked && choices.length > 0 && !isFinished, onOpenedChange: ask })
 
   // Developers choose the names of their applications, so a name counts only if it is no ID and no other record has it.
-  const matches = nameOf && !takesNames && isWhole && !isValue ? choices.filter((c) => c.name === search) : []
+  const similar = nameOf && !takesNames && isWhole && !isValue ? choices.filter((c) => c.name.toLowerCase() === search.toLowerCase()) : []
+  const matches = similar.length > 1 ? similar.filter((c) => c.name === search) : similar
   const meant = matches.length === 1 ? matches[0].value : value
   const change = (value: string, text: string) => {
     show({ value, text })

@@ -1,8 +1,9 @@
 import { call, collect, segmentOf } from '../api/client'
 import type { Key } from '../text/en'
 import type { Text } from '../text/text'
-import { entryPage } from './catalogue'
+import { entryPage, titleIn } from './catalogue'
 import { builtIn, idOf } from './mapping'
+import { isUnchecked } from './self-registered'
 import type { Right } from './session'
 
 // This is what the portal knows of each kind of record that others refer to. Links, pickers and the search all use it.
@@ -43,10 +44,10 @@ type Kind = {
 
 const below = (list: string, folder = list) => ({ list, page: (name: string) => `${folder}/${idOf(name)}` })
 const named = (x: { name: string; display_name?: string }): Choice => ({ value: x.name, name: x.name, detail: x.display_name })
-const ofAPI = (a: { name: string; address?: string; context?: string }): Choice => ({
+const ofAPI = (a: { name: string; title?: string; address?: string; context?: string }): Choice => ({
   value: a.name,
   name: a.name,
-  detail: a.address ?? a.context,
+  detail: [a.title, a.address ?? a.context].filter(Boolean).join(' · '),
 })
 const titled = (value: string, title?: string): Choice =>
   title && title !== value ? { value, name: title, detail: value } : { value, name: value }
@@ -60,7 +61,7 @@ const table = {
     page: entryPage,
     find: finder(
       (r) => call('get', '/devportal/v1/apis', r),
-      (a) => ({ ...ofAPI(a), name: a.title ?? a.name }),
+      (a) => ({ value: a.name, name: titleIn(a), detail: a.address ?? a.context }),
     ),
   },
   applications: {
@@ -85,7 +86,10 @@ const table = {
     page: (id) => `/clients/${segmentOf(id)}`,
     find: finder(
       (r) => call('get', '/admin/v1/clients', r),
-      (c) => titled(c.client_id, c.client_name),
+      (c, t) => {
+        const choice = titled(c.client_id, c.client_name)
+        return isUnchecked(c) ? { ...choice, detail: [t('clients.self_registered'), choice.detail].filter(Boolean).join(' · ') } : choice
+      },
     ),
   },
   users: {

@@ -2,7 +2,8 @@
 export const agents = {
   'agents.title': 'Agenten',
   'agents.intro': 'Agenten sind Programme, die für Menschen handeln. Jeder hat einen Besitzer, einen Zweck und eine Ablaufzeit.',
-  'agents.empty': 'Noch kein Agent. Legen Sie einen an, um einem Programm Tokens zu geben, die Sie stoppen können.',
+  'agents.empty': 'Noch kein Agent.',
+  'agents.empty_next': 'Legen Sie einen an, um einem Programm Tokens zu geben, die Sie stoppen können.',
   'agents.new': 'Neuer Agent',
   'agents.search': 'Nach Namen oder Zweck suchen',
   'agents.owner': 'Besitzer',
@@ -14,6 +15,7 @@ export const agents = {
   'agents.terms': 'Zweck und Ablauf',
   'agents.scopes': 'Scopes',
   'agents.scopes_help': 'Trennen Sie sie mit Leerzeichen.',
+  'agents.redirects_help': 'Nur wenn sich Personen beim Agenten anmelden. Er erhält dann auch den Code-Flow und Refresh-Tokens.',
   'agents.audiences': 'Empfänger (aud)',
   'agents.client_id': 'Client-ID',
   'agents.secret': 'Client-Secret',

@@ -12,6 +12,11 @@ export const apiKeys = {
   'api_keys.only_apis': 'Nur für diese APIs',
   'api_keys.only_apis_help':
     'Ohne Eintrag gilt der API-Schlüssel bei jeder API, die die Anwendung zulässt, auch nach einer späteren Genehmigung.',
+  'api_keys.at_subscriptions': 'Den Abonnements folgen',
+  'api_keys.at_subscriptions_help':
+    'Neben den APIs oben gilt er dann bei denen, die die Anwendung jetzt oder später abonniert hat, und bei keiner anderen.',
+  'api_keys.no_api':
+    'Noch lässt keine API diesen API-Schlüssel zu. Er gilt, sobald eine API, die API-Schlüssel annimmt, die Anwendung für diese Schlüsselart freigibt.',
   'api_keys.name_help': 'Wo der API-Schlüssel verwendet wird, für Ihre Unterlagen.',
   'api_keys.networks': 'Netze',
   'api_keys.networks_help': 'Der API-Schlüssel gilt nur von diesen Adressen oder Netzen aus. Ohne Eintrag gilt er überall.',

@@ -35,6 +35,9 @@ export const firstSteps = {
   'catalogue.empty_admin': 'Noch ist keine API aktiv.',
   'catalogue.unknown': 'Diese API gibt es nicht, sie ist inaktiv, oder sie steht Ihnen nicht offen.',
   'catalogue.get_key': 'Schlüssel für diese API holen',
+  'catalogue.open': '„{name}“ öffnen',
+  'catalogue.view_request': 'Ihre Anfrage ansehen',
+  'catalogue.another': 'In weiterer Anwendung nutzen',
   'catalogue.audience': 'Empfänger (aud)',
   'catalogue.audience_help':
     'Tokens müssen diesen Empfänger haben. Abonnenten erhalten ihn, wenn sie nichts oder einen Scope der API anfordern. Senden Sie ihn sonst als Parameter audience.',

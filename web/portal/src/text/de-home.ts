@@ -1,6 +1,8 @@
 // Texts for the home pages, and for what is reviewed from there.
 export const home = {
   'home.waiting': 'Wartet auf Sie',
+  'home.undecided': 'Wartet auf eine Entscheidung',
+  'home.any_api_waits': 'Die API {api} wartet auf einen Administrator',
   'home.nothing_waits': 'Nichts wartet auf Sie.',
   'home.asks': '„{name}“ bittet um Zugriff auf {api}',
   'home.asks_more': '„{name}“ bittet um mehr Zugriff auf {api}',
@@ -28,6 +30,7 @@ export const home = {
   'home.declined': 'Ihre Anfrage für {api} wurde abgelehnt',
   'home.blocked': 'Ihr Zugang zu {api} ist gesperrt',
   'home.disabled': 'Ein Administrator hat Ihre Anwendung deaktiviert; ihre Schlüssel gelten nicht',
+  'home.undeleted': 'Ihre Anwendung ist aus dem Papierkorb zurück; ihre Schlüssel gelten, sobald Sie sie einschalten',
   'home.suspended': 'Ihre Anwendung hat keinen aktiven Besitzer; ihre Schlüssel gelten nicht',
   'home.known_secrets': 'Wer das Team verlassen hat, könnte Geheimnisse kennen, die noch gelten',
   'home.no_key': 'Sie dürfen {api} aufrufen, haben aber noch keinen Schlüssel',

@@ -184,6 +184,8 @@ export const subscriptions = {
     '{about} im Papierkorb hat diesen Aussteller. Der neue Eintrag erhält weder dessen Konten noch Schlüssel, Sperren oder Widerrufe. Stellen Sie ihn wieder her, um sie zu behalten.',
   'confirm.discards_draft': 'Das Speichern verwirft den Entwurf des API-Entwicklers. Er ändert: {about}.',
   'confirm.purged': '{name} wird endgültig gelöscht.',
+  'confirm.purged_for_room':
+    'Für eine weitere Anwendung fehlt der Platz, deshalb wird die gelöschte „{name}“ endgültig aus dem Papierkorb entfernt.',
   'changes.loses': 'Aufrufer, die den Zugriff verlieren: {n}',
   'changes.affected': 'Aufrufer, die betroffen sein können: {n}',
   'changes.gains': 'Aufrufer, die Zugriff erhalten: {n}',

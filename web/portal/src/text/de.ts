@@ -187,7 +187,8 @@ export const de: Record<Key, string> = {
 
   'clients.title': 'OAuth-Clients',
   'clients.intro': 'Alle Programme, die Tokens von diesem Server holen. Auch der Schlüssel einer Anwendung steht hier als Client.',
-  'clients.empty': 'Noch kein Client. Legen Sie für jedes Programm, das Tokens braucht, einen an.',
+  'clients.empty': 'Noch kein Client.',
+  'clients.empty_next': 'Legen Sie für jedes Programm, das Tokens braucht, einen an.',
   'clients.new': 'Neuer Client',
   'clients.search': 'Nach ID oder Namen suchen',
   'clients.id': 'Client-ID',
@@ -202,6 +203,7 @@ export const de: Record<Key, string> = {
   'clients.origins_help': 'Seiten dieser Origins dürfen die OAuth-Endpunkte aufrufen. Die Origins der Redirect-URIs sind immer erlaubt.',
   'clients.provider': 'Identitätsanbieter',
   'clients.provider_help': 'Falls gesetzt, melden sich Benutzer nur dort an und sehen keine Anmeldeseite.',
+  'clients.self_registered': 'Selbst registriert',
   'clients.only_roles': 'Nur für Benutzer mit einer dieser Rollen',
   'clients.redirect': 'Redirect-URI {n}',
   'clients.redirect_more': 'Noch eine',
@@ -564,7 +566,8 @@ export const de: Record<Key, string> = {
 
   'apps.title': 'Anwendungen',
   'apps.intro': 'Eine Anwendung ist das Programm eines Entwicklers, mit seinen Schlüsseln und Abonnements.',
-  'apps.empty': 'Noch keine Anwendung. Legen Sie eine an und holen Sie dann ihren Schlüssel.',
+  'apps.empty': 'Noch keine Anwendung.',
+  'apps.empty_next': 'Legen Sie eine an und holen Sie dann ihren Schlüssel.',
   'apps.new': 'Neue Anwendung',
   'apps.keys': 'Schlüssel',
   'apps.keys_help':
@@ -623,6 +626,10 @@ export const de: Record<Key, string> = {
   'apps.disable_help':
     'Ihre Tokens werden widerrufen. Bis Sie sie einschalten, erhält sie keine neuen, und ihre API-Schlüssel sind ausgesetzt.',
   'apps.disabled_help': 'Diese Anwendung ist ausgeschaltet und erhält keine Tokens, bis ein Administrator sie einschaltet.',
+  'apps.undeleted_help': 'Diese Anwendung kommt aus dem Papierkorb und erhält keine Tokens, bis Sie sie einschalten.',
+  'apps.name_taken': 'Sie haben schon eine Anwendung mit diesem Namen. Nehmen Sie diese, oder wählen Sie einen anderen Namen.',
+  'apps.has_key': 'Die Anwendung hat diesen Schlüssel schon. Er gilt für alle APIs, die die Anwendung zulassen.',
+  'apps.open_key': 'Schlüssel öffnen',
   'apps.suspended_help':
     'Eine Anwendung erhält keine Tokens, solange sie weder einen aktiven Besitzer noch eine Gruppe hat. Ein Administrator kann das in ihren Einstellungen ändern.',
   'apps.no_owner': 'die Verwaltung',
@@ -707,6 +714,17 @@ export const de: Record<Key, string> = {
   'policy.redirect_schemes': 'Schemas von Apps',
   'policy.redirect_schemes_help': 'Schemas ohne Punkt, die Redirect-URIs haben dürfen, etwa cursor. Trennen Sie sie mit Leerzeichen.',
   'policy.others': 'Kompatibilität',
+  'policy.former': 'Früherer Server',
+  'policy.former_help': 'Für den Umzug von einem Server, der denselben Aussteller hatte.',
+  'policy.former_keys': 'Seine öffentlichen Schlüssel',
+  'policy.former_keys_help':
+    'Ein JWK-Set oder PEM. Die damit signierten Access-Tokens bleiben gültig. Leeren Sie das Feld, um sie sofort zu beenden.',
+  'policy.former_keys_until': 'Seine Tokens annehmen bis',
+  'policy.former_keys_until_help': 'Wann sein letztes Token abläuft, in höchstens zwei Jahren.',
+  'policy.former_token_endpoint': 'Sein Token-Endpunkt',
+  'policy.former_token_endpoint_help': 'DPoP-Nachweise und Client-Assertions dürfen weiter diese URL nennen.',
+  'policy.former_userinfo_endpoint': 'Sein Userinfo-Endpunkt',
+  'policy.former_userinfo_endpoint_help': 'DPoP-Nachweise dürfen weiter diese URL nennen.',
   'policy.wso2_compatibility': 'WSO2-Clients unterstützen',
   'policy.wso2_compatibility_help': 'Programme für Server von WSO2 finden die Pfade und Antworten, die sie kennen.',
   'policy.session_management': 'OpenID Connect Session Management unterstützen',
@@ -912,7 +930,8 @@ export const de: Record<Key, string> = {
 
   'gateways.title': 'Gateways',
   'gateways.intro': 'Sie prüfen Tokens selbst und folgen den Ereignissen dieses Clusters.',
-  'gateways.empty': 'Noch kein Gateway. Registrieren Sie eins, um seine Zugangsdaten zu bekommen.',
+  'gateways.empty': 'Noch kein Gateway.',
+  'gateways.empty_next': 'Registrieren Sie eins, um seine Zugangsdaten zu bekommen.',
   'gateways.new': 'Gateway registrieren',
   'gateways.credential': 'Zugangsdaten',
   'gateways.gossip': 'Gossip-Schlüssel',
@@ -970,7 +989,7 @@ export const de: Record<Key, string> = {
 
   'audit.title': 'Prüfprotokoll',
   'audit.intro': 'Wer was geändert hat, und was abgelehnt wurde. Jede Zeile nennt den Hash der vorigen, also fehlt nie eine unbemerkt.',
-  'audit.empty': 'Nichts gefunden. Lassen Sie einen Filter weg, oder schreiben Sie weniger hinein.',
+  'audit.empty': 'Nichts gefunden. Lassen Sie einen Filter weg. Bei „Wer“ und „Name“ genügt ein Teil.',
   'audit.export': 'Alles herunterladen',
   'audit.export_found': 'Gefundenes herunterladen',
   'audit.since': 'Von',
@@ -980,5 +999,5 @@ export const de: Record<Key, string> = {
   'audit.what': 'Was',
   'audit.action': 'Handlung',
   'audit.kind': 'Wovon',
-  'audit.target': 'Name',
+  'audit.search': 'Name',
 }

@@ -2,7 +2,8 @@
 export const agents = {
   'agents.title': 'Agents',
   'agents.intro': 'Agents are programs that act for people. Each has an owner, a purpose and an expiry time.',
-  'agents.empty': 'No agent yet. Create one to give a program tokens that you can stop.',
+  'agents.empty': 'No agent yet.',
+  'agents.empty_next': 'Create one to give a program tokens that you can stop.',
   'agents.new': 'New agent',
   'agents.search': 'Search by name or purpose',
   'agents.owner': 'Owner',
@@ -14,6 +15,7 @@ export const agents = {
   'agents.terms': 'Purpose and expiry',
   'agents.scopes': 'Scopes',
   'agents.scopes_help': 'Separate them with spaces.',
+  'agents.redirects_help': 'Only if people sign in to the agent. It then gets the code flow and refresh tokens too.',
   'agents.audiences': 'Audiences',
   'agents.client_id': 'Client ID',
   'agents.secret': 'Client secret',

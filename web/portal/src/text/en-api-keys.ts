@@ -11,6 +11,11 @@ export const apiKeys = {
   'api_keys.all_apis': 'All subscribed',
   'api_keys.only_apis': 'Only for these APIs',
   'api_keys.only_apis_help': 'Leave empty, and the API key works at every API that admits the application, also after a later approval.',
+  'api_keys.at_subscriptions': 'Follow the subscriptions',
+  'api_keys.at_subscriptions_help':
+    'Beside the APIs above, it then works at those to which the application is subscribed, now and later, and at no other.',
+  'api_keys.no_api':
+    'No API admits this API key yet. It works once one that takes API keys has approved the application for this key type.',
   'api_keys.name_help': 'Where the API key is used, for your own records.',
   'api_keys.networks': 'Networks',
   'api_keys.networks_help': 'The API key works only from these addresses or networks. Leave empty to allow all.',

@@ -35,6 +35,9 @@ export const firstSteps = {
   'catalogue.empty_admin': 'No API is enabled yet.',
   'catalogue.unknown': 'This API does not exist, is disabled, or is not open to you.',
   'catalogue.get_key': 'Get a key for this API',
+  'catalogue.open': 'Open “{name}”',
+  'catalogue.view_request': 'View your request',
+  'catalogue.another': 'Use in another application',
   'catalogue.audience': 'Audience (aud)',
   'catalogue.audience_help':
     'Tokens must have this audience. A subscriber gets it by asking for nothing, or for one of the API’s scopes. Otherwise send it as the parameter audience.',

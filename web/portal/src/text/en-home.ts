@@ -1,6 +1,8 @@
 // Texts for the home pages, and for what is reviewed from there.
 export const home = {
   'home.waiting': 'Waiting for you',
+  'home.undecided': 'Waiting for a decision',
+  'home.any_api_waits': 'The API {api} waits for an administrator',
   'home.nothing_waits': 'Nothing waits for you.',
   'home.asks': '“{name}” asks for access to {api}',
   'home.asks_more': '“{name}” asks for more access to {api}',
@@ -28,6 +30,7 @@ export const home = {
   'home.declined': 'Your request for {api} was declined',
   'home.blocked': 'Your access to {api} is blocked',
   'home.disabled': 'An administrator has disabled your application, so its keys do not work',
+  'home.undeleted': 'Your application is back from the bin, and its keys work once you enable it',
   'home.suspended': 'Your application has no active owner, so its keys do not work',
   'home.known_secrets': 'Somebody who has left the team could know secrets that still work',
   'home.no_key': 'You may call {api}, but have no key yet',

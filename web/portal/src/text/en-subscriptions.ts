@@ -180,6 +180,7 @@ export const subscriptions = {
     '{about} in the bin has this issuer. The new one gets none of its accounts, keys, blocks or revocations. To keep them, undelete it instead.',
   'confirm.discards_draft': 'Saving discards the draft of this API’s developer. It changes: {about}.',
   'confirm.purged': '{name} is erased, which cannot be undone.',
+  'confirm.purged_for_room': 'There is no room for another application, so the deleted “{name}” is erased from the bin for good.',
   'changes.loses': 'Callers that lose access: {n}',
   'changes.affected': 'Callers that may be affected: {n}',
   'changes.gains': 'Callers that gain access: {n}',

@@ -180,7 +180,8 @@ export const en = {
 
   'clients.title': 'OAuth clients',
   'clients.intro': 'Every program that gets tokens from this server. An application’s key appears here as a client, too.',
-  'clients.empty': 'No clients yet. Create one for each program that needs tokens.',
+  'clients.empty': 'No clients yet.',
+  'clients.empty_next': 'Create one for each program that needs tokens.',
   'clients.new': 'New client',
   'clients.search': 'Search by ID or name',
   'clients.id': 'Client ID',
@@ -195,6 +196,7 @@ export const en = {
   'clients.origins_help': 'Pages at these origins may call the OAuth endpoints. The origins of the redirect URIs are always allowed.',
   'clients.provider': 'Identity provider',
   'clients.provider_help': 'If set, users sign in only there, and see no login page.',
+  'clients.self_registered': 'Self-registered',
   'clients.only_roles': 'Only for users with one of these roles',
   'clients.redirect': 'Redirect URI {n}',
   'clients.redirect_more': 'Add another',
@@ -554,7 +556,8 @@ export const en = {
 
   'apps.title': 'Applications',
   'apps.intro': 'An application is a developer’s program, with its keys and subscriptions.',
-  'apps.empty': 'No applications yet. Create one, then get its key.',
+  'apps.empty': 'No applications yet.',
+  'apps.empty_next': 'Create one, then get its key.',
   'apps.new': 'New application',
   'apps.keys': 'Keys',
   'apps.keys_help':
@@ -610,6 +613,10 @@ export const en = {
   'apps.suspended': 'Suspended',
   'apps.disable_help': 'Its tokens are revoked. Until you enable it, it gets no new ones, and its API keys are suspended.',
   'apps.disabled_help': 'This application is disabled, and gets no tokens until an administrator enables it.',
+  'apps.undeleted_help': 'This application has come back from the bin, and gets no tokens until you enable it.',
+  'apps.name_taken': 'You have an application of this name already. Use that one, or choose another name.',
+  'apps.has_key': 'The application has this key already. It serves all the APIs that admit the application.',
+  'apps.open_key': 'Open the key',
   'apps.suspended_help':
     'An application gets no tokens while it has no enabled owner and no group. An administrator can give it one in its settings.',
   'apps.no_owner': 'the administrators',
@@ -694,6 +701,16 @@ export const en = {
   'policy.redirect_schemes': 'App schemes',
   'policy.redirect_schemes_help': 'Schemes without a dot that redirect URIs may have, such as cursor. Separate them with spaces.',
   'policy.others': 'Compatibility',
+  'policy.former': 'Former server',
+  'policy.former_help': 'Use these while you move here from a server that had the same issuer.',
+  'policy.former_keys': 'Its public keys',
+  'policy.former_keys_help': 'A JWK set or PEM. The access tokens that it has signed stay valid. Clear the field to end them at once.',
+  'policy.former_keys_until': 'Accept its tokens until',
+  'policy.former_keys_until_help': 'When its last token expires, within two years.',
+  'policy.former_token_endpoint': 'Its token endpoint',
+  'policy.former_token_endpoint_help': 'DPoP proofs and client assertions may go on naming this URL.',
+  'policy.former_userinfo_endpoint': 'Its userinfo endpoint',
+  'policy.former_userinfo_endpoint_help': 'DPoP proofs may go on naming this URL.',
   'policy.wso2_compatibility': 'Support WSO2 clients',
   'policy.wso2_compatibility_help': 'Keyraft also serves the paths and response formats of WSO2’s servers.',
   'policy.session_management': 'Support OpenID Connect Session Management',
@@ -894,7 +911,8 @@ export const en = {
 
   'gateways.title': 'Gateways',
   'gateways.intro': 'Gateways validate tokens locally and receive updates from this cluster.',
-  'gateways.empty': 'No gateway yet. Register one to get its credential.',
+  'gateways.empty': 'No gateway yet.',
+  'gateways.empty_next': 'Register one to get its credential.',
   'gateways.new': 'Register a gateway',
   'gateways.credential': 'Credential',
   'gateways.gossip': 'Gossip key',
@@ -952,7 +970,7 @@ export const en = {
   'audit.title': 'Audit log',
   'audit.intro':
     'The log shows all changes and rejected requests. Each entry contains the hash of the previous one, so a removed entry can be detected.',
-  'audit.empty': 'No matches. Remove or shorten a filter.',
+  'audit.empty': 'No matches. Remove a filter. A part is enough for “Who” and “Name”.',
   'audit.export': 'Download all',
   'audit.export_found': 'Download matches',
   'audit.since': 'From',
@@ -962,7 +980,7 @@ export const en = {
   'audit.what': 'What',
   'audit.action': 'Action',
   'audit.kind': 'Record type',
-  'audit.target': 'Name',
+  'audit.search': 'Name',
 } as const
 
 export type Key = keyof typeof en
