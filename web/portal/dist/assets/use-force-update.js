@@ -1,1 +1,1 @@
-import{li as e,ti as t}from"./index.js";var n=e(t(),1),r=e=>(e+1)%1e6;function i(){let[,e]=n.useReducer(r,0);return e}export{i as t};
+import{Ci as e,hi as t}from"./index.js";var n=e(t(),1),r=e=>(e+1)%1e6;function i(){let[,e]=n.useReducer(r,0);return e}export{i as t};

@@ -1,1 +1,0 @@
-import{i as e}from"./InlineInput.js";function t(t,n){return e(t)?t:e(n)?n:t.currentTarget.value}export{t};
