@@ -1,6 +1,6 @@
 import { Alert, Badge, Button, Code, Divider, Group, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { useEffect, useRef } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { call, saveBlob } from '../api/client'
 import { listOpenUsage } from '../parts/calls'
 import type { EntryPage } from '../parts/catalogue'
@@ -45,6 +45,7 @@ type Props = { api: EntryPage; credential?: Credential; method: string; answer: 
 /** Result shows an answer as far as it has arrived, and what is left of the plan. */
 export const Result = ({ api, credential, method, answer: { status, statusText, headers, ms, text, isCut, saved } }: Props) => {
   const t = useText()
+  const [now] = useState(Date.now)
   const top = useRef<HTMLDivElement>(null)
   useEffect(() => void top.current?.scrollIntoView({ block: 'nearest' }), [saved])
   if (status === 0)
@@ -59,7 +60,7 @@ export const Result = ({ api, credential, method, answer: { status, statusText, 
     figure(`Remaining${suffix}`) >= 0 &&
     figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
   const [calls, tokens] = [left(''), left('-Tokens')]
-  const rate = api.plans?.find((plan) => plan.rate?.limit === figure('Limit') && figure('Reset') * 1000 < Date.now() + 3_700_000)?.rate
+  const rate = api.plans?.find((plan) => plan.rate?.limit === figure('Limit') && figure('Reset') * 1000 < now + 3_700_000)?.rate
   return (
     <Stack gap="xs" ref={top}>
       <Divider />
@@ -88,8 +89,7 @@ export const Result = ({ api, credential, method, answer: { status, statusText, 
       {calls && rate && <Text size="sm">{t('try.rate_left', { ...calls, per: t(`plans.per.${rate.per}`) })}</Text>}
       {calls && !rate && (
         <Text size="sm">
-          {t('try.calls_left', calls)}{' '}
-          {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}
+          {t('try.calls_left', calls)} {figure('Reset') * 1000 > now - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}
         </Text>
       )}
       {tokens && <Text size="sm">{t('try.tokens_left', tokens)}</Text>}

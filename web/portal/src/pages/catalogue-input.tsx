@@ -60,16 +60,14 @@ const Typed = ({ of: p, onChange, ...common }: TypedProps) => {
   const typed = { ...common, spellCheck: false, onChange: (e: { currentTarget: { value: string } }) => onChange(e.currentTarget.value) }
   if (p.in === 'body') return <Textarea {...typed} autosize minRows={3} maxRows={12} classNames={{ input: 'code' }} />
 
-  const choices = [...new Set(p.choices)]
   const problem = p.in === 'header' && /\P{ASCII}/u.test(common.value) ? 'try.not_ascii' : 'rules.not_json'
+  const error = valueOf(p, common.value) === undefined && t(problem)
+  if (p.kind === 'object') return <Textarea {...typed} autosize maxRows={8} classNames={{ input: 'code' }} error={error} />
+
+  const choices = [...new Set(p.choices)]
   return (
     <>
-      <TextInput
-        {...typed}
-        autoComplete="off"
-        list={choices.length ? list : undefined}
-        error={valueOf(p, common.value) === undefined && t(problem)}
-      />
+      <TextInput {...typed} autoComplete="off" list={choices.length ? list : undefined} error={error} />
       {choices.length > 0 && (
         <datalist id={list}>
           {choices.map((choice) => (

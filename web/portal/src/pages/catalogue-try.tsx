@@ -1,5 +1,5 @@
 import { Alert, Button, Code, Group, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
-import { useContext, useEffect, useMemo, useReducer, useState, type ReactNode } from 'react'
+import { useContext, useEffect, useMemo, useReducer, useRef, useState, type ReactNode } from 'react'
 import { useSearchParams } from 'wouter'
 import { call } from '../api/client'
 import { useAct } from '../parts/act'
@@ -50,14 +50,15 @@ const Try = (props: Props) => {
 }
 export default Try
 
-/** useBackGuard asks before the browser's Back drops input. The portal's own guard does that only for a page with another path. */
+/** useBackGuard treats the browser's Back like closing the dialog. The portal's own guard asks only for a page with another path. */
 const useBackGuard = () => {
   const t = useText()
   useEffect(() => {
     const ask = (e: NavigateEvent) => {
       const staysHere = e.destination.sameDocument && new URL(e.destination.url).pathname === location.pathname
       if (e.navigationType !== 'traverse' || !e.cancelable || !staysHere) return
-      if (!mayDiscard(t) || (document.querySelector('[data-once]') && !confirm(t('common.close_once')))) e.preventDefault()
+      const isWaiting = document.querySelector('[role=dialog] form[aria-busy=true]')
+      if (isWaiting || !mayDiscard(t) || (document.querySelector('[data-once]') && !confirm(t('common.close_once')))) e.preventDefault()
     }
     window.navigation?.addEventListener('navigate', ask)
     return () => window.navigation?.removeEventListener('navigate', ask)
@@ -208,6 +209,12 @@ const Request = ({ api, o, credential, trial, instead }: RequestProps) => {
     return [['Authorization', `Bearer ${token.access_token}`]]
   }
 
+  const sendButton = useRef<HTMLButtonElement>(null)
+  const stop = () => {
+    trial.stop()
+    sendButton.current!.focus() // the pressed button goes away
+  }
+
   const { isPending, answer } = trial
   const input = (p: Parameter) => (
     <Input
@@ -267,11 +274,11 @@ const Request = ({ api, o, credential, trial, instead }: RequestProps) => {
                 )
               )}
               {isPending && (
-                <Button variant="default" onClick={trial.stop}>
+                <Button variant="default" onClick={stop}>
                   {t('try.stop')}
                 </Button>
               )}
-              <Button type="submit" disabled={!request}>
+              <Button type="submit" ref={sendButton} disabled={!request}>
                 {t(isPending ? 'try.sending' : 'try.send')}
               </Button>
             </Group>

@@ -98,6 +98,7 @@ const sendTrial = async (call: Call, signal: AbortSignal, report: (answer: Answe
   return readAnswer(response, performance.now() - start, report)
 }
 
+type Silence = 'stopped' | 'unreachable'
 type Authorize = () => Promise<Call['headers']>
 
 /** useTrial sends one call at a time, with the headers that `authorize` gets. `silence` says why a call has no answer. */
@@ -105,7 +106,7 @@ export const useTrial = () => {
   const waiting = useRef<AbortController>(undefined)
   const [arriving, setArriving] = useState<Answer>()
   const stop = () => waiting.current?.abort()
-  useEffect(() => stop, [])
+  useEffect(() => () => waiting.current?.abort(), [])
 
   const { data, error, isPending, mutate, reset } = useMutation({
     gcTime: 0, // an answer may be large
@@ -122,5 +123,3 @@ export const useTrial = () => {
   const [answer, silence] = typeof data === 'string' ? [undefined, data] : [isPending ? arriving : data]
   return { send, stop, reset, isPending, error, answer, silence }
 }
-
-type Silence = 'stopped' | 'unreachable'
