@@ -59,6 +59,14 @@ func (h *webAuthnUser) WebAuthnDisplayName() string {
 	return cmp.Or(h.user.GetName(), h.user.GetUsername())
 }
 
+// adoptBackupFlag keeps the library from refusing a passkey whose flag "backup eligible" has changed. Password managers change it in
+// updates, and only a relying party that decides by the flag has to compare it (WebAuthn L3 §7.2).
+func (h *webAuthnUser) adoptBackupFlag(answer *protocol.ParsedCredentialAssertionData) {
+	for i := range h.keys {
+		h.keys[i].Flags.BackupEligible = answer.Response.AuthenticatorData.Flags.HasBackupEligible()
+	}
+}
+
 func (f *Factors) loadWebAuthnUser(v *state.View, user *state.User) (*webAuthnUser, error) {
 	have, err := f.ListEnrolled(v, user)
 	if err != nil {
@@ -252,6 +260,7 @@ func (f *Factors) FinishLogin(
 		if h == nil || h.user.GetId() != string(handle) {
 			return nil, errPasskey
 		}
+		h.adoptBackupFlag(parsed)
 		return h, nil
 	}, c.Data, parsed)
 	if internalErr != nil {
@@ -340,6 +349,7 @@ func (f *Factors) CheckPasskey(
 	if err != nil {
 		return nil, err
 	}
+	h.adoptBackupFlag(parsed)
 	key, err := party.ValidateLogin(h, c.Data, parsed)
 	if err != nil {
 		return nil, errPasskey.Becausef("the passkey does not verify: %s", err)

@@ -283,3 +283,19 @@ func FuzzCodes(f *testing.F) {
 		}
 	})
 }
+
+func TestAPasskeyOutlivesAChangeOfItsBackupFlag(t *testing.T) {
+	t.Parallel()
+	f := newFactorEnv(t)
+	a := &testfactor.Authenticator{Origin: origin}
+	deviceBound := func(w *testfactor.Response) { w.DeviceBound = true }
+	f.mustRegisterPasskey(f.user, a, "my manager", deviceBound)
+
+	_, err := f.loginWithPasskey(a)
+	require.NoError(t, err, "alone, with the flag on")
+
+	c, err := f.BeginFactor(f.view(), f.user, testBrowser)
+	require.NoError(t, err)
+	_, err = f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options, deviceBound))
+	assert.NoError(t, err, "as a second factor, with the flag off again")
+}

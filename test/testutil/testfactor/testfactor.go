@@ -35,6 +35,8 @@ type passkey struct {
 
 // Response holds the values of a WebAuthn response before signing. Tests modify it to forge a response.
 type Response struct {
+	DeviceBound bool // clears the flags for backups
+
 	Type, Challenge, Origin string
 	CrossOrigin             bool
 	Party                   string // relying party ID
@@ -166,9 +168,11 @@ func (a *Authenticator) Get(t testing.TB, options string, forge ...func(*Respons
 }
 
 // authData builds the authenticator data (WebAuthn L2 §6.1). It sets both backup flags, as a synced passkey
-// does.
+// does, unless w is DeviceBound.
 func (w *Response) authData(flags byte) []byte {
-	flags |= 0x08 | 0x10
+	if !w.DeviceBound {
+		flags |= 0x08 | 0x10
+	}
 	if w.Present {
 		flags |= 0x01
 	}
