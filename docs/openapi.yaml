@@ -43,7 +43,7 @@ security: []
 tags:
   - name: OAuth
   - name: Login
-    description: Pages for browsers. They work without JavaScript and are available in English and German.
+    description: Pages for browsers. They work without JavaScript and are available in English and German. A form that has the field `once` from its page gets its first answer again if the same browser repeats it within five minutes.
   - name: Portal
     description: The HTML page and the session of the web portal. The portal uses the APIs below for everything else.
   - name: Gateway

@@ -37,6 +37,12 @@ func SealCode(sealer *tokens.Sealer, v *state.View, code *state.AuthorizationCod
 	return sealer.Seal(v, codeLabel(code.GetAuthorization().GetTenant()), plain)
 }
 
+// IsCodeUsed reports whether the code of the grant with this ID has been redeemed. After the code has expired, it may say no.
+func IsCodeUsed(v *state.View, tenant, grant string) (bool, error) {
+	used, err := v.ConsumedValue(tenant, codeKind, grant)
+	return used != nil, err
+}
+
 // authorizationCode serves grant_type=authorization_code (RFC 6749 §4.1.3, RFC 7636).
 type authorizationCode struct{ sealer *tokens.Sealer }
 

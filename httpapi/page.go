@@ -90,7 +90,7 @@ func (c Catalogues) Advice(lang string, status int) string {
 const errorPageHTML = `<!doctype html><html lang="%s"><head><meta charset="utf-8">` +
 	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s%s</title>%s</head>` +
 	`<body><main>%s<h1>%[2]d %[3]s</h1><p>%[7]s</p>` +
-	`<details><summary>%s</summary><p lang="en">%s</p></details><p>%s %s</p></main></body></html>`
+	`<details><summary>%s</summary><p lang="en">%s</p></details><p>%s %s</p>%s</main></body></html>`
 
 // writePage sends a generic HTML error page. It shows the catalogue's text for key, or else its advice for the status.
 // detail is English, so it is folded away. Page handlers render their own specific errors.
@@ -104,7 +104,7 @@ func (s *Server) writePage(c *fasthttp.RequestCtx, r *request, status int, key, 
 	advice := cmp.Or(words[key], s.cfg.PageTexts.Advice(lang, status))
 
 	escape := html.EscapeString
-	var owner, links, banner string
+	var owner, links, banner, onward string
 	if r.server != nil && s.cfg.PageBrand != nil {
 		brand := s.cfg.PageBrand(c)
 		AllowImages(&c.Response.Header, brand.LogoOrigin)
@@ -114,8 +114,9 @@ func (s *Server) writePage(c *fasthttp.RequestCtx, r *request, status int, key, 
 			links += `<link rel="stylesheet" href="` + escape(brand.Style) + `">`
 		}
 		banner = `<p class="brand"><img src="` + escape(brand.Logo) + `" alt=""><bdi>` + escape(brand.Name) + `</bdi></p>`
+		onward = `<p><a class="button first" href="` + escape(TenantPrefix(c)) + `/account">` + escape(words["account.title"]) + `</a></p>`
 	}
 
 	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, escape(title), owner, links, banner, escape(advice),
-		escape(words["error.details"]), escape(detail), escape(words["error.request"]), escape(string(r.id[:r.idLen]))))
+		escape(words["error.details"]), escape(detail), escape(words["error.request"]), escape(string(r.id[:r.idLen])), onward))
 }

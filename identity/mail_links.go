@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -137,7 +139,7 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 }
 
 // userForMailLink returns the user whose password a link may set. The address is verified in the result,
-// because the link was sent there.
+// because the link was sent there, unless another user signs in with it.
 func (s *Resets) userForMailLink(v *state.View, tenant, token string) (*state.User, error) {
 	link, user, err := s.openMailLink(v, tenant, token)
 	if err != nil {
@@ -149,17 +151,29 @@ func (s *Resets) userForMailLink(v *state.View, tenant, token string) (*state.Us
 	if user.HasIdentitySource() {
 		return nil, errReset.Because("the user signs in at an identity provider")
 	}
+	isTaken, err := isAddressTaken(v, user, user.GetEmail())
 	user = proto.CloneOf(user)
-	user.EmailVerified = true
-	return user, nil
+	user.EmailVerified = user.GetEmailVerified() || !isTaken
+	return user, err
 }
 
 var errOtherAccount = oauth.InvalidGrant.With("this link belongs to another account; sign out, and open the link again").ShownAs("refusal.other_account")
 
+// errAddressTaken reaches only somebody who can read the address's mail.
+var errAddressTaken = oauth.AccessDenied.With("another account has verified this address; use another, or change that account's first").
+	ShownAs("refusal.address_taken").WithStatus(http.StatusConflict)
+
+// isAddressTaken reports whether another user than this one has the verified address. If two had it, neither could sign in with it.
+func isAddressTaken(v *state.View, user *state.User, address string) (bool, error) {
+	owners, err := UsersByAddress(v, user.GetTenant(), address, 2)
+	return slices.ContainsFunc(owners, func(owner *state.User) bool { return owner.GetId() != user.GetId() }), err
+}
+
 // AddressForLink returns the address that a verification link proves for the signed-in user.
 //
 // The link alone is not enough. Otherwise an attacker could enter a victim's address, and the victim's click
-// would verify it for the attacker's account. Every rejection is invalid_grant.
+// would verify it for the attacker's account. An address that another user has verified gives access_denied, and
+// every other rejection is invalid_grant.
 func (s *Resets) AddressForLink(v *state.View, signedIn *state.User, token string) (string, error) {
 	link, user, err := s.openMailLink(v, signedIn.GetTenant(), token)
 	switch {
@@ -170,7 +184,12 @@ func (s *Resets) AddressForLink(v *state.View, signedIn *state.User, token strin
 	case user.GetId() != signedIn.GetId():
 		return "", errOtherAccount
 	}
-	return link.Address, nil
+
+	isTaken, err := isAddressTaken(v, user, link.Address)
+	if isTaken {
+		return "", errAddressTaken
+	}
+	return link.Address, err
 }
 
 // VerifyAddress makes the address of a verification link the verified address of the signed-in user. The same

@@ -218,3 +218,28 @@ func FuzzFoldAddress(f *testing.F) {
 		assert.Equal(t, key, identity.FoldAddress(key))
 	})
 }
+
+func TestALinkVerifiesNoAddressThatAnotherUserHas(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	resets := w.newResets()
+	const address = "home@example.com"
+	w.changeProfile(w.mustCreateUser("alice"), func(p *identity.Profile) { p.Email, p.EmailVerified = address, true })
+	bob, err := w.users.Create(t.Context(), tenant, &identity.Profile{Username: "bob", Email: "Home@example.com"})
+	require.NoError(t, err)
+
+	link, err := resets.NewMailLink(w.view(), bob, identity.LinkVerification, bob.GetEmail())
+	require.NoError(t, err)
+	assert.ErrorIs(t, resets.VerifyAddress(t.Context(), w.view(), bob, link.Token), oauth.AccessDenied)
+
+	link, err = resets.NewMailLink(w.view(), bob, identity.LinkInvitation, bob.GetEmail())
+	require.NoError(t, err)
+	bob, err = resets.ResetPassword(t.Context(), w.view(), tenant, link.Token, "the first phrase of bob")
+	require.NoError(t, err)
+	assert.False(t, bob.GetEmailVerified())
+
+	owners, err := identity.UsersByAddress(w.view(), tenant, address, 2)
+	require.NoError(t, err)
+	require.Len(t, owners, 1)
+	assert.Equal(t, "alice", owners[0].GetUsername())
+}

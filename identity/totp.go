@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -9,6 +10,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"strings"
@@ -97,20 +99,30 @@ func (e *Enrolment) String() string { return "identity.Enrolment{…}" }
 
 // enrolment is the server state of a TOTP setup in progress. The browser carries it encrypted.
 type enrolment struct {
+	ID      string `json:"i,omitempty"` // that the authenticator will get
 	Secret  []byte `json:"s"`
 	Browser string `json:"b"`
 	Ends    int64  `json:"e"` // seconds
 }
 
-// enrolmentLifetime is how long an authenticator may take to be set up, in seconds.
-const enrolmentLifetime = 900
+// EnrolmentLifetime is how long an authenticator may take to be set up, in seconds.
+const EnrolmentLifetime = 900
+
+// ErrEnrolled means that the setup of an authenticator was finished before.
+var ErrEnrolled = errors.New("this authenticator is set up already")
 
 // BeginTOTP starts a TOTP enrolment with a new secret. browser is the hash of a cookie; only a browser with
 // that cookie can complete the enrolment.
 func (f *Factors) BeginTOTP(v *state.View, user *state.User, browser string) (*Enrolment, error) {
 	secret := make([]byte, totpSecret)
 	rand.Read(secret) // never fails: crypto/rand ends the process instead
-	plain, err := json.Marshal(&enrolment{secret, browser, f.clusterNow(v).Unix() + enrolmentLifetime})
+	return f.sealEnrolment(v, user, &enrolment{ID: randomID(), Secret: secret, Browser: browser})
+}
+
+// sealEnrolment returns e for a page, from which its lifetime counts.
+func (f *Factors) sealEnrolment(v *state.View, user *state.User, e *enrolment) (*Enrolment, error) {
+	e.Ends = f.clusterNow(v).Unix() + EnrolmentLifetime
+	plain, err := json.Marshal(e)
 	if err != nil {
 		return nil, err
 	}
@@ -118,10 +130,7 @@ func (f *Factors) BeginTOTP(v *state.View, user *state.User, browser string) (*E
 	if err != nil {
 		return nil, err
 	}
-	return f.newEnrolment(v, user, secret, value)
-}
 
-func (f *Factors) newEnrolment(v *state.View, user *state.User, secret []byte, value string) (*Enrolment, error) {
 	issuer, err := f.cfg.Issuer(v, user.GetTenant())
 	if err != nil {
 		return nil, err
@@ -131,21 +140,22 @@ func (f *Factors) newEnrolment(v *state.View, user *state.User, secret []byte, v
 		host = u.Hostname()
 	}
 
-	text := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(secret)
+	text := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(e.Secret)
 	// Authenticators read %20 and not +.
 	query := strings.ReplaceAll(url.Values{"secret": {text}, "issuer": {host}}.Encode(), "+", "%20")
 	uri := "otpauth://totp/" + url.PathEscape(host) + ":" + url.PathEscape(user.GetUsername()) + "?" + query
 	return &Enrolment{Value: value, text: text, uri: uri}, nil
 }
 
-// ResumeTOTP restores an unfinished TOTP setup, so the user can retry after a wrong code. value is the
+// ResumeTOTP restores an unfinished TOTP setup, after a wrong code or a reload. value is the
 // encrypted state from BeginTOTP. browser identifies the browser, which must be the one that began the setup.
+// It returns ErrEnrolled if the setup is finished, so that no page shows a secret that is in use.
 func (f *Factors) ResumeTOTP(v *state.View, user *state.User, browser, value string) (*Enrolment, error) {
 	e, err := f.openEnrolment(v, user, browser, value)
 	if err != nil {
 		return nil, err
 	}
-	return f.newEnrolment(v, user, e.Secret, value)
+	return f.sealEnrolment(v, user, e)
 }
 
 func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value string) (*enrolment, error) {
@@ -158,12 +168,17 @@ func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value 
 	if json.Unmarshal(plain, e) != nil || len(e.Secret) != totpSecret || e.Browser != browser || e.Ends <= f.clusterNow(v).Unix() {
 		return nil, oauth.InvalidRequest.With("this page belongs to another browser or has expired; set the authenticator up again").ShownAs("refusal.other_browser_totp")
 	}
-	return e, nil
+
+	have, err := f.ListEnrolled(v, user)
+	if err == nil && have.TOTP != nil && have.TOTP.GetId() == e.ID {
+		return nil, ErrEnrolled
+	}
+	return e, err
 }
 
 // ConfirmTOTP finishes a TOTP setup: it checks and consumes the user's one-time code, then stores the new
 // authenticator in place of any old one. value is the encrypted setup state from BeginTOTP. It returns
-// oauth.InvalidRequest if the setup began in another browser, and oauth.InvalidGrant for a wrong code. If
+// oauth.InvalidRequest if the setup began in another browser, ErrEnrolled, or oauth.InvalidGrant for a wrong code. If
 // `first` is true, it returns command.Stale if the user already has a second factor.
 func (f *Factors) ConfirmTOTP(
 	ctx context.Context, v *state.View, user *state.User, browser, value, code string, first bool,
@@ -184,7 +199,7 @@ func (f *Factors) ConfirmTOTP(
 	if err != nil {
 		return nil, err
 	}
-	id := randomID()
+	id := cmp.Or(e.ID, randomID())
 	return MarkOf(id), f.put(ctx, &command.PutCredential{
 		Credential: &state.Credential{
 			Tenant: user.GetTenant(), User: user.GetId(), Id: id, Kind: state.KindTOTP, Sealed: []byte(sealed), Counter: step,

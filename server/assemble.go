@@ -35,6 +35,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/refusals"
+	"github.com/keyraft/keyraft/internal/repeats"
 	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
@@ -78,6 +79,7 @@ type Services struct {
 	issuerAccess *issuers.Access
 	Traffic      *traffic.Tracker
 	Counts       *counts.Service
+	repeats      *repeats.Memory
 	refusalLog   *refusals.Log
 	trimmer      *audit.Trimmer
 	indexer      *audit.Indexer
@@ -164,6 +166,9 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	s.buildTraffic()
 	s.buildCounts()
+	s.repeats = repeats.New(repeats.Config{
+		Node: node.ID(), Nodes: node.NodeIDs, Leader: func() string { return node.Status().LeaderID }, Now: cfg.Now, Ask: node.Ask,
+	})
 
 	// Each step uses services that earlier steps have created.
 	steps := []func() error{

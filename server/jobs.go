@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/internal/crypto/tickets"
+	"github.com/keyraft/keyraft/internal/repeats"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -80,6 +81,7 @@ func (s *Server) topicHandlers() map[string]cluster.Topic {
 		gatewayapi.TopicPollers: lazy(func() cluster.Topic { return s.services.pollers.HandleQuery }),
 		counts.Topic:            lazy(func() cluster.Topic { return s.services.Counts.HandleQuery }),
 		keymanagers.TopicKeys:   lazy(func() cluster.Topic { return s.services.managerKeys.HandleRefresh }),
+		repeats.Topic:           lazy(func() cluster.Topic { return s.services.repeats.HandleQuery }),
 		tokens.TopicProofs:      lazy(func() cluster.Topic { return s.services.DPoP.HandleQuery }),
 	}
 	if s.tickets != nil {

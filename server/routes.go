@@ -187,6 +187,7 @@ func (s *Services) PageDeps() pages.Deps {
 		Browsers: &identity.Browsers{Seal: s.Sealer.Seal, Open: s.Sealer.Open}, Resets: s.resets,
 		Pending: s.Pending, Federation: s.providerLogins, Realms: s.realms, Revoker: s.Revoker,
 		Mail: s.Mail, LogoutTickets: &identity.LogoutTickets{Seal: s.Sealer.Seal, Open: s.Sealer.Open, Now: s.cfg.Now},
+		Repeats: s.repeats, Sealer: s.Sealer, Now: s.cfg.Now,
 	}
 }
 

@@ -86,6 +86,9 @@ paths:
           headers: *page
           content:
             text/html: {schema: {type: string}}
+        '303':
+          description: Redirect to that page, for a form with the field `once`
+          headers: *location
         <<: *form-errors
   /device/{provider}:
     get:
@@ -171,6 +174,9 @@ paths:
           headers: *page
           content:
             text/html: {schema: {type: string}}
+        '303':
+          description: Redirect to that page, for a form with the field `once`
+          headers: *location
         <<: *form-errors
   /oauth2/authorize:
     get:
@@ -1031,14 +1037,12 @@ paths:
               type: object
               properties:
                 token: {$ref: '#/x-properties/token'}
-                replaces: {type: string, description: 'The codes that the confirmation page was shown for. If they have changed, nothing happens'}
+                replaces: {type: string, description: 'The codes that the page was shown for. If the user has others, nothing happens'}
       responses:
-        '200':
-          description: The codes, shown only once
-          headers: *page
-          content:
-            text/html: {schema: {type: string}}
-        '303': {$ref: '#/components/responses/ToAccountPage'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        '303':
+          description: Redirect to the page that shows the codes to this browser for five minutes
+          headers: *location
         <<: *form-errors
   /account/remove:
     get:
@@ -1169,6 +1173,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
+        '303': {$ref: '#/components/responses/ToConfirmation'}
         <<: *page-errors
     post:
       operationId: createAccount
@@ -1239,6 +1244,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
+        '303': {$ref: '#/components/responses/ToConfirmation'}
         <<: *page-errors
     post:
       operationId: verifyAddress
@@ -1536,6 +1542,9 @@ components:
   parameters:
     UILocales: {name: ui_locales, in: query, schema: {type: string}}
   responses:
+    ToConfirmation:
+      description: This browser has just used the link, and is redirected to the page that says so
+      headers: *location
     ToAccountPage:
       description: Redirect to the account page
       headers: *location

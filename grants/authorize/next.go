@@ -352,7 +352,12 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 	if params, err = e.appendSessionState(params, v, r, login); err != nil {
 		return nil, err
 	}
-	return e.buildResponse(ctx, v, r, params...)
+	resp, err := e.buildResponse(ctx, v, r, params...)
+	if err != nil {
+		return nil, err
+	}
+	resp.Grant = a.GetGrant()
+	return resp, nil
 }
 
 // issueCodeAndTokens creates the code and tokens that response_type requests, and returns them as name/value
@@ -457,6 +462,12 @@ func (e *Engine) OpenFlow(v *state.View, tenant, value, browser string) (*state.
 		return nil, &Failure{Err: oauth.InvalidRequest.With("this page belongs to another login, or it has expired; start again at the application").ShownAs("refusal.other_login")}
 	}
 	return r, nil
+}
+
+// PeekFlow returns the request in a value of SealFlow, or nil. It may be another browser's, so use it only to say where a login began.
+func (e *Engine) PeekFlow(v *state.View, tenant, value string) *state.AuthorizationRequest {
+	r, _ := e.open(v, flowLabel(tenant), value)
+	return r
 }
 
 func (e *Engine) open(v *state.View, label, value string) (*state.AuthorizationRequest, error) {

@@ -15,6 +15,7 @@ type Response struct {
 	URI    string // the redirect URI, as registered
 	Mode   string // query, fragment or form_post
 	Params [][2]string
+	Grant  string // the ID of the grant and its code; "" for an error
 }
 
 // responseLifetime is the lifetime of a signed authorization response in seconds. JARM §2.1 allows at most

@@ -81,6 +81,7 @@ type (
 		Elsewhere         []linkedAccount
 		Providers         []providerLink
 		Codes             int
+		StoredCodes       string // see recoveryPage.Stored
 	}
 )
 
@@ -98,7 +99,7 @@ func (p *pages) accountRoutes(
 		route("POST", authenticatorPath, state.Linearizable, withUserForm(authenticatorPath, stepUpFormAge, p.addAuthenticator)),
 		route("GET", addPasskeyPath, state.Linearizable, withUser(addPasskeyPath, stepUpPageAge, p.showPasskey)),
 		route("POST", addPasskeyPath, state.Linearizable, withUserForm(addPasskeyPath, stepUpFormAge, p.addPasskey)),
-		route("GET", recoveryPath, state.Linearizable, withUser(recoveryPath, stepUpPageAge, p.showRecovery)),
+		route("GET", recoveryPath, state.Linearizable, p.handleRecovery),
 		route("POST", recoveryPath, state.Linearizable, withUserForm(recoveryPath, stepUpFormAge, p.createRecoveryCodes)),
 		route("GET", removePath, state.Linearizable, p.showRemoveFactor),
 		route("POST", removePath, state.Linearizable, p.removeFactor),
@@ -155,6 +156,7 @@ func (x *pageRequest) requireUser(page string, maxAge int64) (authorize.CurrentL
 	}
 
 	if x.IsPost() { // redirect, because the form may contain a password
+		x.unsaved = unsavedExpired
 		return authorize.CurrentLogin{}, responded(x.redirectOrResume(r))
 	}
 	return authorize.CurrentLogin{}, responded(x.showNextStep(r, login, ""))
@@ -230,12 +232,16 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 	if x.mayUsePortal(login.User) {
 		m.Portal = x.tenantPath("/portal")
 	}
-	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),
-		x.listAllowedAgents(m, login.User), x.listGrants(m, login.User), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User))
-	if err != nil {
+	if err := errors.Join(x.listAccess(m, login), x.listFactors(m, login.User), x.listLinkedAccounts(m, login.User)); err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "account", "", m)
+}
+
+// listAccess adds all to m that has access to the account.
+func (x *pageRequest) listAccess(m *accountPage, login authorize.CurrentLogin) error {
+	return errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),
+		x.listAllowedAgents(m, login.User), x.listGrants(m, login.User))
 }
 
 func (x *pageRequest) listSessions(m *accountPage, login authorize.CurrentLogin) error {
@@ -293,7 +299,7 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		}
 		m.Consents.Rows = append(m.Consents.Rows, consentLine{
 			ID: id, Name: name, Since: instant(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.ScopesFor(true), " ")),
-			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(), generation: c.GetGeneration(),
+			Claims: x.describeClaims(c.GetClaims()), Resources: x.nameResources(c.GetResources()), generation: c.GetGeneration(),
 		})
 	}
 
@@ -319,6 +325,7 @@ func (x *pageRequest) listFactors(m *accountPage, user *state.User) error {
 	}
 	m.Factors = factors.HasAny()
 	m.Codes = factors.Codes
+	m.StoredCodes = cmp.Or(factors.Recovery.GetId(), noCodes)
 	m.CanPasskey, err = x.p.Factors.SupportsPasskeys(x.view, x.tenant)
 	return err
 }

@@ -1,7 +1,6 @@
 package pages
 
 import (
-	"cmp"
 	"errors"
 	"html/template"
 	"net/url"
@@ -30,13 +29,6 @@ type (
 		Back, Wrong string
 		Passkey     *passkeyForm
 	}
-	recoveryPage struct {
-		Action, Back, Token string
-		Next                string // the next step of a login, which replaces Back
-		Codes               []string
-		Replaces            bool
-		Stored              string // the ID of the codes that the form would replace
-	}
 	removePage struct {
 		Action, Back, Token, ID, Name string
 		Last                          bool
@@ -49,7 +41,7 @@ type (
 
 // showAuthenticator handles GET /account/authenticator, which starts TOTP enrolment.
 func (p *pages) showAuthenticator(x *pageRequest, login authorize.CurrentLogin) error {
-	e, err := p.Factors.BeginTOTP(x.view, login.User, x.browserID())
+	e, err := x.beginEnrolment(login.User)
 	if err != nil {
 		return err
 	}
@@ -84,10 +76,13 @@ func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) e
 		}
 		return x.renderAuthenticator(login, e, "totp.wrong")
 	case errors.Is(err, oauth.InvalidRequest), errors.Is(err, command.Stale): // expired, or changed concurrently
-		return x.redirectToPage(authenticatorPath)
+		return x.redirectToPage(authenticatorPath + "?" + unsavedParam + "=" + unsavedExpired)
+	case errors.Is(err, identity.ErrEnrolled): // in another tab
+		return x.redirectToPage(AccountPath + "?done=authenticator")
 	case err != nil:
 		return err
 	}
+	enrolmentNote.forget(x)
 	return x.finishEnrolment(login, amrCode, mark)
 }
 
@@ -145,46 +140,13 @@ func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
 		return x.offerPasskey(login, "add_passkey.name_wrong")
 	case isAuthFailure(err):
 		x.noteRefusal(err)
-		return x.offerPasskey(login, "passkey.wrong")
+		return x.offerPasskey(login, passkeyErrorKey(err))
 	case errors.Is(err, command.NotReady):
 		return x.offerPasskey(login, "add_passkey.many")
 	case err != nil:
 		return err
 	}
 	return x.finishEnrolment(login, amrPasskey, mark)
-}
-
-const noCodes = "none"
-
-// showRecovery handles GET /account/recovery, which offers to create recovery codes.
-func (p *pages) showRecovery(x *pageRequest, login authorize.CurrentLogin) error {
-	factors, err := x.requireFactors(login.User)
-	if err != nil {
-		return err
-	}
-	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{
-		Action: x.tenantPath(recoveryPath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), Replaces: factors.Codes > 0,
-		Stored: cmp.Or(factors.Recovery.GetId(), noCodes),
-	})
-}
-
-// createRecoveryCodes handles POST /account/recovery. It creates new recovery codes and shows them once.
-func (p *pages) createRecoveryCodes(x *pageRequest, login authorize.CurrentLogin) error {
-	factors, err := x.requireFactors(login.User)
-	if err != nil {
-		return err
-	}
-	if seen := x.form.Get("replaces"); seen != "" && seen != cmp.Or(factors.Recovery.GetId(), noCodes) {
-		return x.redirectToPage(recoveryPath) // a reload must not end the codes that she has just written down
-	}
-
-	codes, err := p.Factors.NewRecoveryCodes(x.ctx, x.view, login.User)
-	if errors.Is(err, command.Stale) { // her factors have changed meanwhile
-		return x.redirectToAccount()
-	} else if err != nil {
-		return err
-	}
-	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{Back: x.tenantPath(AccountPath), Codes: codes})
 }
 
 // requireFactors returns the user's second factors. If there are none, it redirects to the account page and
@@ -252,13 +214,13 @@ func (p *pages) removeFactor(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	factors, err := x.requireFactors(login.User)
+	factors, err := p.Factors.ListEnrolled(x.view, login.User)
 	if err != nil {
 		return err
 	}
 
 	isPasskey := slices.ContainsFunc(factors.Passkeys, func(c *state.Credential) bool { return c.GetId() == id })
-	if !isPasskey && id != factors.TOTP.GetId() && id != factors.Recovery.GetId() { // a linked account has rules of its own
+	if id == "" || !isPasskey && id != factors.TOTP.GetId() && id != factors.Recovery.GetId() { // a linked account has rules of its own
 		return x.redirectToAccount()
 	}
 	if err := p.Factors.Remove(x.ctx, login.User, id); err != nil && !errors.Is(err, command.NotFound) {

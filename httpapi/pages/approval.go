@@ -2,6 +2,8 @@ package pages
 
 import (
 	"encoding/base64"
+	"net/url"
+	"strconv"
 
 	"github.com/valyala/fasthttp"
 
@@ -100,7 +102,24 @@ func (p *pages) handleDecision(x *pageRequest) error {
 	if err := x.storeDecision(r, login, allow); err != nil {
 		return err
 	}
-	return x.renderPage(fasthttp.StatusOK, "told", "", &decidedPage{Allowed: allow})
+	if !x.form.Has(stampField) { // not from a page, so there is no history to go back in
+		return x.renderDecided(allow)
+	}
+	return x.redirectToPage(x.relativePath() + "?" + url.Values{"allowed": {strconv.FormatBool(allow)}, "ui_locales": {x.lang}}.Encode())
+}
+
+func (x *pageRequest) renderDecided(isAllowed bool) error {
+	return x.renderPage(fasthttp.StatusOK, "told", "", &decidedPage{Allowed: isAllowed})
+}
+
+// withDecided wraps the page to which handleDecision redirects, so that it confirms the decision.
+func withDecided(serve func(*pageRequest) error) func(*pageRequest) error {
+	return func(x *pageRequest) error {
+		if !x.form.Has("allowed") {
+			return serve(x)
+		}
+		return x.renderDecided(x.form.Get("allowed") == "true")
+	}
 }
 
 // storeDecision stores the user's decision on a device or CIBA request. For an approval it stores the consent

@@ -122,7 +122,7 @@ func (x *pageRequest) finishFlow(r *state.AuthorizationRequest, login authorize.
 	if err != nil {
 		return err
 	}
-	return x.respondToClient(answer)
+	return cmp.Or(x.noteFinish(r, answer), x.respondToClient(answer))
 }
 
 // renderLogin shows the login page. A client that names its provider gets an error instead.
@@ -140,8 +140,15 @@ func (x *pageRequest) renderLogin(r *state.AuthorizationRequest, errKey string) 
 	if err != nil {
 		return err
 	}
+	hint, err := x.suggestUsername(r)
+	if err != nil {
+		return err
+	}
+	if errKey == "" && x.IsPost() && x.form.Has("flow") { // a later step has come back to the first
+		x.unsaved = unsavedExpired
+	}
 	return x.renderPage(fasthttp.StatusOK, "login", originOf(r.GetRedirectUri()), &loginPage{
-		Action: x.tenantPath(loginPath), Flow: flow, Client: x.requesterName(r), Hint: r.GetLoginHint(), Wrong: errKey,
+		Action: x.tenantPath(loginPath), Flow: flow, Client: x.requesterName(r), Hint: hint, Wrong: errKey,
 		About: x.clientLinksOf(r), Own: r.GetPage() != "" || r.GetClientId() == "",
 		Passkey: x.newPasskeyForm(passkeyPath, flow, ceremony), Providers: x.providerLinks(r, flow), ChangeURL: x.passwordChangeURL,
 		Help: x.loginHelp(flow), SignUp: x.signUpLink(r),
@@ -247,6 +254,10 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	}
 	if x.form.Get("cancel") != "" {
 		return flowError(r, oauth.AccessDenied.With("the user did not sign in").ShownAs("refusal.not_signed_in"))
+	}
+
+	if err := x.renewOldFlow(r); err != nil {
+		return err
 	}
 
 	username := x.form.Get("username")

@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 
@@ -17,7 +18,7 @@ type clientFacts struct {
 	Host      string            // where the client's metadata document is; "" for other clients
 	Local     bool              // nobody has approved the client, and the response goes to a program on the user's device
 	OtherHost bool              // the response goes to another web site than the document's
-	APIs      map[string]string // resource → names of the APIs with that audience
+	APIs      map[string]string // resource → titles of the APIs with that audience
 	Agent     *agentFacts       // nil unless the client is an agent
 }
 
@@ -43,9 +44,27 @@ func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest, user *state.U
 		}
 	}
 	for _, resource := range r.GetResources() {
-		facts.APIs[resource] = strings.Join(x.view.APINames(x.tenant, oauth.NormalizeAudience(resource)), ", ")
+		facts.APIs[resource] = x.titlesOfAPIs(resource)
 	}
 	return facts
+}
+
+// titlesOfAPIs returns the titles of the APIs that have a resource as their audience, or "".
+func (x *pageRequest) titlesOfAPIs(resource string) string {
+	titles := x.view.APINames(x.tenant, oauth.NormalizeAudience(resource))
+	for i, name := range titles {
+		api, _ := x.view.API(x.tenant, name) // nil after an error
+		titles[i] = cmp.Or(api.GetTitle(), name)
+	}
+	return strings.Join(titles, ", ")
+}
+
+// nameResources returns the titles of the resources' APIs. A resource without an API stays as it is.
+func (x *pageRequest) nameResources(resources []string) (names []string) {
+	for _, resource := range resources {
+		names = append(names, cmp.Or(x.titlesOfAPIs(resource), resource))
+	}
+	return names
 }
 
 // clientLabel returns the name of a client for a page that has no room for clientFacts. The name of a client

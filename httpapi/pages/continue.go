@@ -4,8 +4,6 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/valyala/fasthttp"
-
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/grants/pending"
@@ -47,32 +45,34 @@ func (x *pageRequest) redirectOrResume(r *state.AuthorizationRequest) error {
 // redirectToNextStep redirects to the next page of the login, or returns false if the URL would be too long.
 // The URL carries r encrypted and bound to this browser's cookie, so a leaked URL is useless.
 func (x *pageRequest) redirectToNextStep(r *state.AuthorizationRequest) (bool, error) {
-	if r.GetWaiting() == authorize.PageRequests && r.GetClientId() == "" && len(r.GetAmr()) == 0 {
-		return true, x.goToNextStep(x.tenantPath(pending.RequestsPath))
+	if r.GetWaiting() == authorize.PageRequests && r.GetClientId() == "" && len(r.GetAmr()) == 0 && x.enrolled == nil {
+		return true, x.redirectToPage(pending.RequestsPath)
 	}
 	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
 	if err != nil {
 		return false, err
 	}
-	to := x.tenantPath(continuePath) + "?" + url.Values{"flow": {flow}}.Encode()
+	to := x.continueURL(flow)
 	if len(to) > maxRedirectBytes {
 		return false, nil
 	}
-	return true, x.goToNextStep(to)
+
+	if x.unsaved != "" {
+		to += "&" + unsavedParam + "=" + x.unsaved
+	}
+	if x.enrolled != nil { // she first gets recovery codes, on a page that links to the next step
+		if err := x.issueRecoveryCodes(x.asUserOf(x.enrolled), x.enrolled.user, x.answer.Session); err != nil {
+			return false, err
+		}
+		to += "&" + codesParam + "=yes"
+	}
+	x.redirectTo(to)
+	return true, nil
 }
 
-// goToNextStep redirects to the next step of a login. A user who has just set up a second factor first gets
-// recovery codes, on a page that links to that step.
-func (x *pageRequest) goToNextStep(to string) error {
-	if x.enrolled == nil {
-		x.redirectTo(to)
-		return nil
-	}
-	codes, err := x.p.Factors.NewRecoveryCodes(x.asUserOf(x.enrolled), x.view, x.enrolled.user)
-	if err != nil {
-		return err
-	}
-	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{Next: to, Codes: codes})
+// continueURL returns the address of the next step of a login.
+func (x *pageRequest) continueURL(flow string) string {
+	return x.tenantPath(continuePath) + "?" + url.Values{"flow": {flow}}.Encode()
 }
 
 // handleContinue handles GET /continue, which shows the next step of an authorization flow.
@@ -80,6 +80,9 @@ func (p *pages) handleContinue(x *pageRequest) error {
 	r, err := x.openFlow()
 	if err != nil {
 		return err
+	}
+	if x.form.Has(codesParam) {
+		return x.showCodesOfLogin(r)
 	}
 	return x.resumeFlow(r)
 }
@@ -99,4 +102,19 @@ func (x *pageRequest) resumeFlow(r *state.AuthorizationRequest) error {
 		return err
 	}
 	return x.showNextStep(r, login, "")
+}
+
+// renewOldFlow lets a login page that has been open for too long go on, if it leads to one of our pages. An application's request must
+// start again, and the user learns that before a session is made.
+func (x *pageRequest) renewOldFlow(r *state.AuthorizationRequest) error {
+	now := x.p.Now().Unix()
+	if now < r.GetStartedAt()+authorize.FlowLifetime {
+		return nil
+	}
+	if strings.HasPrefix(r.GetPage(), AccountPath) {
+		r.StartedAt = now
+		return nil
+	}
+	_, err := x.p.Engine.Next(x.view, r, authorize.CurrentLogin{})
+	return err
 }

@@ -79,6 +79,14 @@ func (x *pageRequest) setSessionCookie(s identity.BrowserSession) {
 		lifetime = s.Session.GetExpiresAt() - x.view.Clock()/1000
 	}
 	x.setCookieFor(sessionCookie, s.Cookie, lifetime)
+	x.answer.Session = s.Session.GetId()
+	x.answer.NewCookie = s.Cookie
+}
+
+func (x *pageRequest) deleteSessionCookie() {
+	x.setCookie(sessionCookie, "")
+	x.answer.Session = ""
+	x.answer.SignedOut = true
 }
 
 func (x *pageRequest) rememberMe() string {

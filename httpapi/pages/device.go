@@ -73,5 +73,8 @@ func (x *pageRequest) lookUpDevice(r *state.AuthorizationRequest, login authoriz
 	if err := x.p.Engine.AttachDevice(x.view, r, login, d, hash); err != nil {
 		return err
 	}
+	if x.form.Has(stampField) && !authorize.NamesProvider(x.view, r) { // so that Back and a reload look no code up
+		return x.redirectOrResume(r)
+	}
 	return x.showNextStep(r, login, "")
 }

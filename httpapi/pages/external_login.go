@@ -269,7 +269,8 @@ const anyOrigin = "*"
 // repostForm makes the browser repeat a cross-site SAML POST from our own origin, so that it includes our
 // SameSite cookies.
 func (x *pageRequest) repostForm() error {
-	params := [][2]string{{"again", "yes"}}
+	// This request lacks the browser's cookies, which x.stamp would replace.
+	params := [][2]string{{"again", "yes"}, {stampField, x.p.Repeats.NewStamp()}}
 	for _, name := range []string{"SAMLRequest", "SAMLResponse", "RelayState"} {
 		if value := x.form.Get(name); value != "" {
 			params = append(params, [2]string{name, value})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"html/template"
 	"slices"
+	"strconv"
 
 	"github.com/valyala/fasthttp"
 
@@ -28,12 +29,13 @@ type (
 	passkeyForm struct{ Action, Flow, Options, Value, Token string }
 	factorPage  struct {
 		Action, Flow, Client, User, Wrong string
+		Seen                              string // see describeSession
 		Code, Recovery                    bool
 		Passkey                           *passkeyForm
 	}
 	setupPage struct {
 		Action, Flow, Client, Wrong string
-		Value, Secret               string
+		Value, Secret, Seen         string
 		QR                          template.HTML
 		AppLink                     template.URL
 		Passkey                     *passkeyForm
@@ -68,8 +70,12 @@ func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, login *partial
 	if err != nil {
 		return err
 	}
+	seen, err := x.describeSession()
+	if err != nil {
+		return err
+	}
 	return x.renderPage(fasthttp.StatusOK, "factor", originOf(r.GetRedirectUri()), &factorPage{
-		Action: x.tenantPath(factorPath), Flow: flow, Client: x.requesterName(r), User: user.GetUsername(), Wrong: errKey,
+		Action: x.tenantPath(factorPath), Flow: flow, Client: x.requesterName(r), User: user.GetUsername(), Wrong: errKey, Seen: seen,
 		Code: factors.TOTP != nil || factors.Codes > 0, Recovery: factors.Codes > 0, Passkey: x.newPasskeyForm(factorPath, flow, ceremony),
 	})
 }
@@ -86,7 +92,7 @@ func (x *pageRequest) offerSetUp(r *state.AuthorizationRequest, login *partialLo
 		}
 		return x.renderLogin(r, cmp.Or(errKey, "login.setup"))
 	}
-	e, err := x.p.Factors.BeginTOTP(x.view, login.user, x.browserID())
+	e, err := x.beginEnrolment(login.user)
 	if err != nil {
 		return err
 	}
@@ -106,8 +112,12 @@ func (x *pageRequest) showSetUp(r *state.AuthorizationRequest, user *state.User,
 	if err != nil {
 		return err
 	}
+	seen, err := x.describeSession()
+	if err != nil {
+		return err
+	}
 	return x.renderPage(fasthttp.StatusOK, "setup", originOf(r.GetRedirectUri()), &setupPage{
-		Action: x.tenantPath(setupPath), Flow: flow, Client: x.requesterName(r),
+		Action: x.tenantPath(setupPath), Flow: flow, Client: x.requesterName(r), Seen: seen,
 		Wrong: errKey, Value: e.Value, Secret: e.Secret(), QR: image, AppLink: appLinkOf(e),
 		Passkey: x.newPasskeyForm(setupPath, flow, ceremony),
 	})
@@ -143,8 +153,11 @@ func (x *pageRequest) asUserOf(l *partialLogin) context.Context {
 // shows the correct page and returns errResponded. This stops users from skipping a step.
 func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partialLogin, error) {
 	first, err := x.p.Engine.FirstFactorUser(x.view, r)
-	if err != nil || first != nil {
-		return x.loginOfFlow(r, first), err
+	if err != nil {
+		return nil, err
+	}
+	if first != nil {
+		return x.loginOfFlow(r, first), x.joinOtherTab(r, first)
 	}
 
 	login, err := x.currentSession()
@@ -162,6 +175,30 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partial
 	authorize.ForgetFirstFactor(r)
 	x.stepsUp = login.Session.GetId()
 	return x.loginOfSession(login), nil
+}
+
+// describeSession returns a text that changes whenever somebody signs in with this browser.
+func (x *pageRequest) describeSession() (string, error) {
+	login, err := x.currentSession()
+	return strconv.FormatUint(login.Session.GetGeneration(), 10), err
+}
+
+// joinOtherTab goes on with the browser's session, and returns errResponded, if the user has passed both factors in another tab since
+// this one has asked for the second. Her app still shows the code that she has used up there.
+func (x *pageRequest) joinOtherTab(r *state.AuthorizationRequest, user *state.User) error {
+	now, err := x.describeSession()
+	if seen := x.form.Get("seen"); err != nil || seen == "" || seen == now {
+		return err
+	}
+	s := x.login.Session
+	isSameProof := s.GetUser() == user.GetId() && s.GetIdentityProvider() == "" && r.GetProvider() == ""
+	if !isSameProof || !slices.Contains(s.GetAmr(), identity.AMRFactors) || s.GetAuthTime() < r.GetAuthenticatedAt() {
+		return nil
+	}
+
+	authorize.ForgetFirstFactor(r)
+	authorize.MarkAuthenticated(r, s)
+	return responded(x.advanceFlow(r, authorize.CurrentLogin{Session: s, User: x.login.User}))
 }
 
 // addFactorAMR returns a copy of amr with method and the multi-factor value added.
@@ -200,8 +237,8 @@ func (p *pages) secondFactor(x *pageRequest) error {
 	var mark []byte
 	method, errKey := amrCode, "factor.wrong"
 	if answer := x.form.Get("answer"); answer != "" {
-		method, errKey = amrPasskey, "passkey.wrong"
 		mark, err = p.Factors.CheckPasskey(x.ctx, x.view, user, x.browserID(), x.form.Get("ceremony"), answer)
+		method, errKey = amrPasskey, passkeyErrorKey(err)
 	} else {
 		mark, err = p.Factors.CheckCode(x.ctx, x.view, user, x.form.Get("code"))
 	}
@@ -218,6 +255,14 @@ func (p *pages) secondFactor(x *pageRequest) error {
 // isAuthFailure reports whether err means invalid credentials rather than a server failure.
 func isAuthFailure(err error) bool {
 	return errors.Is(err, oauth.InvalidGrant) || errors.Is(err, oauth.InvalidRequest)
+}
+
+// passkeyErrorKey returns the message key for an error of which isAuthFailure is true.
+func passkeyErrorKey(err error) string {
+	if errors.Is(err, oauth.InvalidRequest) {
+		return "passkey.expired"
+	}
+	return "passkey.wrong"
 }
 
 // setUp handles POST /factor/setup, which enrols the user's first authenticator or passkey. A user who
@@ -251,7 +296,7 @@ func (p *pages) setUp(x *pageRequest) error {
 		mark, err = p.Factors.Register(x.asUserOf(login), x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true)
 		if isAuthFailure(err) {
 			x.noteRefusal(err)
-			return x.renderFactor(r, login, "passkey.wrong")
+			return x.renderFactor(r, login, passkeyErrorKey(err))
 		}
 	} else {
 		mark, err = p.Factors.ConfirmTOTP(x.asUserOf(login), x.view, user, x.browserID(), value, x.form.Get("code"), true)
@@ -264,7 +309,7 @@ func (p *pages) setUp(x *pageRequest) error {
 			return err
 		}
 		return x.showSetUp(r, user, e, "totp.wrong")
-	case errors.Is(err, oauth.InvalidRequest), errors.Is(err, command.Stale):
+	case errors.Is(err, oauth.InvalidRequest), errors.Is(err, command.Stale), errors.Is(err, identity.ErrEnrolled):
 		if err := x.renewView(); err != nil {
 			return err
 		}
@@ -276,6 +321,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	if err := x.renewView(); err != nil { // so that it has the new factor
 		return err
 	}
+	enrolmentNote.forget(x)
 	x.enrolled = login
 	return x.continueWithFactor(r, user, login.amr, method, mark)
 }
@@ -289,7 +335,7 @@ func (p *pages) passkeyLogin(x *pageRequest) error {
 	user, mark, err := p.Factors.FinishLogin(x.ctx, x.view, x.tenant, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"))
 	if isAuthFailure(err) {
 		x.noteRefusal(err)
-		return x.showNextStep(r, authorize.CurrentLogin{}, "passkey.wrong")
+		return x.showNextStep(r, authorize.CurrentLogin{}, passkeyErrorKey(err))
 	}
 	if err != nil {
 		return err

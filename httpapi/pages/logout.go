@@ -119,7 +119,7 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 		}
 	}
 
-	x.setCookie(sessionCookie, "")
+	x.deleteSessionCookie()
 	x.endUnfinishedLogins()
 	if x.isInFrame() { // our page cannot be shown in the initiator's frame
 		isComplete = isComplete && len(m.LogoutMessages) == 0
@@ -156,6 +156,8 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 	case m.Back != "" && !m.Stay && len(m.Frames)+len(m.LogoutMessages) == 0:
 		x.redirectTo(m.Back)
 		return nil
+	case m.Back == "" && len(m.Frames)+len(m.LogoutMessages) == 0 && x.form.Has(stampField): // the same page, without a form behind it
+		return x.redirectToPage(LogoutPath + "?" + url.Values{"client_id": {x.loggedOutFor}}.Encode())
 	}
 	return x.renderLoggedOut(m)
 }

@@ -1,9 +1,6 @@
 package pages
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -33,12 +30,8 @@ func (x *pageRequest) applyPortalTicket(s *state.Session, params *logoutParams) 
 // link leads to the client if an administrator has approved it, and otherwise to a new login. It is only a link,
 // because a redirect needs post_logout_redirect_uri (RP-Initiated Logout §3).
 func (x *pageRequest) homeAfterLogout() (uri, label string) {
-	if client := x.view.Client(x.tenant, x.loggedOutFor); client != nil && client.IsApproved() {
-		for _, uri := range slices.Concat([]string{client.GetUri()}, client.GetPostLogoutRedirectUris()) {
-			if strings.HasPrefix(uri, "https://") || strings.HasPrefix(uri, "http://") {
-				return uri, "logged_out.back"
-			}
-		}
+	if client := x.view.Client(x.tenant, x.loggedOutFor); client != nil && client.IsApproved() && registeredHome(client) != "" {
+		return registeredHome(client), "logged_out.back"
 	}
 	return x.tenantPath(AccountPath), "logged_out.again"
 }

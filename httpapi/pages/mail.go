@@ -1,9 +1,11 @@
 package pages
 
 import (
+	"cmp"
 	"errors"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/accountmail"
 )
 
@@ -27,6 +30,7 @@ type (
 	passwordHelp struct{ URL, Text string }
 	forgotPage   struct {
 		Action, Flow, Back, Wrong string
+		Application               string // see pageRequest.application
 		CanSend, Sent             bool
 		Help                      passwordHelp
 	}
@@ -82,10 +86,10 @@ func (p *pages) showForgot(x *pageRequest) error { return x.renderForgot("") }
 func (x *pageRequest) renderForgot(errKey string) error {
 	m := &forgotPage{
 		Action: x.tenantPath(forgotPath), Flow: x.form.Get("flow"), Back: x.tenantPath(AccountPath), Wrong: errKey,
-		CanSend: x.p.Mail.OffersReset(x.view, x.tenant), Sent: x.form.Get("sent") == "yes", Help: x.tenantHelp(),
+		CanSend: x.p.Mail.OffersReset(x.view, x.tenant), Sent: x.form.Get("sent") == "yes", Help: x.tenantHelp(), Application: x.application(),
 	}
 	if m.Flow != "" {
-		m.Back = x.tenantPath(continuePath) + "?" + url.Values{"flow": {m.Flow}}.Encode()
+		m.Back = x.continueURL(m.Flow)
 	}
 	return x.renderPage(fasthttp.StatusOK, "forgot", "", m)
 }
@@ -97,7 +101,8 @@ func (p *pages) requestReset(x *pageRequest) error {
 	if login == "" {
 		return x.renderForgot("forgot.empty")
 	}
-	err := p.Mail.RequestReset(x.ctx, x.view, x.tenant, login, httpapi.ClientIP(x.RequestCtx))
+	ctx := accountmail.WithApplication(x.ctx, x.application())
+	err := p.Mail.RequestReset(ctx, x.view, x.tenant, login, httpapi.ClientIP(x.RequestCtx))
 	switch {
 	case errors.Is(err, accountmail.ErrOff):
 		return x.renderForgot("")
@@ -108,7 +113,33 @@ func (p *pages) requestReset(x *pageRequest) error {
 		return err
 	}
 	x.redirectTo(x.forgotURL(x.form.Get("flow"), url.Values{"sent": {"yes"}}))
-	return nil
+
+	r, err := x.openOwnFlow(x.form.Get("flow"))
+	if err != nil || strings.HasPrefix(r.GetPage(), AccountPath) { // the page after a reset leads there anyway
+		interruptedNote.forget(x)
+		return nil //nolint:nilerr // a reset needs no login
+	}
+	return interruptedNote.write(x, "", x.form.Get("flow"))
+}
+
+// interruptedNote holds the login that a user has left to reset her password.
+var interruptedNote = note[string]{"keyraft-login", identity.ResetLifetime * time.Second}
+
+// application returns the ID of the client at which a password reset has begun, if a link can lead back there.
+func (x *pageRequest) application() string {
+	id := cmp.Or(x.p.Engine.PeekFlow(x.view, x.tenant, x.form.Get("flow")).GetClientId(), x.form.Get("client_id"))
+	if x.homeOfClient(id) == "" {
+		return ""
+	}
+	return id
+}
+
+// withApplication adds the result of application to a query.
+func (x *pageRequest) withApplication(query url.Values) url.Values {
+	if id := x.application(); id != "" {
+		query.Set("client_id", id)
+	}
+	return query
 }
 
 // describeEmail returns the user's address for the account page.
@@ -189,5 +220,5 @@ func (p *pages) verifyAddress(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.redirectToPage(AccountPath + "?done=verified")
+	return x.finishLink(x.form.Get("link"), x.tenantPath(AccountPath)+"?done=verified")
 }

@@ -20,6 +20,7 @@ import (
 type newPasswordPage struct {
 	Action, Name, Value string // Name and Value describe the hidden field
 	Why, Client, User   string
+	Application         string // the ID of the client at which a reset has begun
 	Rules, Wrong        string
 	Cancel              bool
 	First               bool // the user has no password yet, as after an invitation
@@ -84,7 +85,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 		return err
 	}
 	if user == nil {
-		return x.resumeFlow(r)
+		return x.skipNewPassword(r)
 	}
 	amr := r.GetAmr()
 	needed, err := x.needsSecondFactor(r, user, amr)
@@ -119,4 +120,20 @@ func (p *pages) newPassword(x *pageRequest) error {
 		return err
 	}
 	return x.continueLogin(r, changed, amr)
+}
+
+// skipNewPassword answers the form of a forced change whose first factor no longer counts. If that is because the user has changed
+// her password in another tab, she must learn that this one is not set.
+func (x *pageRequest) skipNewPassword(r *state.AuthorizationRequest) error {
+	login, err := x.currentSession()
+	if err != nil {
+		return err
+	}
+	if len(r.GetAmr()) == 0 || login.User.GetId() != r.GetUser() || login.User.GetPasswordChangedAt()/1000 < r.GetAuthenticatedAt() {
+		return x.resumeFlow(r)
+	}
+	x.unsaved = unsavedBefore
+	return x.renderPage(fasthttp.StatusOK, "password_set", "", &passwordSetPage{
+		Account: x.tenantPath(AccountPath), Next: wayBack{x.continueURL(x.form.Get("flow")), "login.continue"},
+	})
 }

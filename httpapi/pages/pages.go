@@ -6,7 +6,8 @@
 // also checked against Origin and Sec-Fetch-Site.
 //
 // A POST gets a page or a 303, never a redirect that keeps the method. A successful login or consent
-// gets a 303, so that Reload and Back do not resend a password. Handlers are safe for concurrent use.
+// gets a 303, so that Reload and Back do not resend a password. A form that is sent again gets its first
+// answer: see once.go. Handlers are safe for concurrent use.
 //
 // Sources: RFC 6749 §4.1, RFC 9700 §4; OpenID Connect Core §3.1.2, RP-Initiated Logout; WCAG 2.2; RFC 8628
 // §3.3, §5.4.
@@ -18,6 +19,7 @@ import (
 	"html/template"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -36,6 +38,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/refusals"
+	"github.com/keyraft/keyraft/internal/repeats"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
@@ -78,6 +81,9 @@ type Deps struct {
 	Mail       *accountmail.Service
 
 	LogoutTickets *identity.LogoutTickets
+	Repeats       *repeats.Memory
+	Sealer        *tokens.Sealer
+	Now           func() time.Time
 }
 
 type pages struct {
@@ -89,7 +95,7 @@ type pages struct {
 // Routes validates d and returns the routes of all pages.
 func Routes(d Deps) ([]httpapi.Route, error) {
 	if validation.AnyNil(d.Clients, d.Engine, d.View, d.Keys, d.Revoker, d.Users, d.Sessions, d.Consents, d.Browsers,
-		d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
+		d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets, d.Repeats, d.Sealer, d.Now) {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
 
@@ -119,11 +125,11 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		route("POST", wso2LogoutPath, state.Linearizable, p.handleLogout),
 		route("GET", CheckSessionPath, state.Local, p.handleSessionFrame),
 		route("POST", CheckSessionPath, state.Linearizable, p.handleSessionCheck),
-		route("GET", pending.DevicePath, state.Local, p.deviceForm),
+		route("GET", pending.DevicePath, state.Local, withDecided(p.deviceForm)),
 		route("GET", "/oauth2"+pending.DevicePath, state.Local, p.deviceForm),
 		route("GET", pending.DevicePath+"/{provider}", state.Local, p.deviceForm),
 		route("POST", pending.DevicePath, state.Linearizable, p.handleDevice),
-		route("GET", pending.RequestsPath, state.Linearizable, p.handleRequests),
+		route("GET", pending.RequestsPath, state.Linearizable, withDecided(p.handleRequests)),
 		route("POST", pending.RequestsPath, state.Linearizable, p.handleDecision),
 		{Method: "GET", Path: brandingPath, Tenanted: true, Class: httpapi.Page, Read: state.Local, Serve: p.handleBranding},
 		{Method: "GET", Path: monogramPath, Tenanted: true, Class: httpapi.Page, Read: state.Local, Serve: p.handleMonogram},
@@ -156,6 +162,9 @@ type pageRequest struct {
 
 	enrolled     *partialLogin // has just set up a first second factor, and gets recovery codes before the next step
 	loggedOutFor string        // ID of the client that asked for the logout
+
+	answer  firstAnswer // what a repeat of the request's form must know
+	unsaved string      // why the request's form has changed nothing; see unsavedParam
 }
 
 // renewView lets x.view include all that the request has read or written so far. It does not ask the leader,
@@ -193,7 +202,7 @@ func (x *pageRequest) run(serve func(*pageRequest) error) error {
 	}
 
 	x.ctx = accountmail.WithLanguage(x.ctx, x.lang)
-	return serve(x)
+	return x.serveOnce(serve)
 }
 
 // openWhileSuspended lists the pages that a suspended tenant still serves. Its sessions only pause, so logouts must end them.
@@ -307,7 +316,7 @@ func (x *pageRequest) handleError(err error) error {
 		}
 		return x.respondToClient(answer)
 	case errors.As(err, &refusal):
-		return x.renderPage(refusal.Status(), "error", "", &errorPage{refusal: x.describeRefusal(refusal)})
+		return x.renderPage(refusal.Status(), "error", "", &errorPage{refusal: x.describeRefusal(refusal), Back: x.findWayBack()})
 	}
 	return err
 }
@@ -348,7 +357,7 @@ func (x *pageRequest) allowsSilentError(client *state.Client) bool {
 // renderErrorLink shows an error page with a link or form back to the client, instead of redirecting
 // automatically.
 func (x *pageRequest) renderErrorLink(refusal *oauth.Error, resp *authorize.Response) error {
-	p := &errorPage{refusal: x.describeRefusal(refusal), Where: originOf(resp.URI)}
+	p := &errorPage{refusal: x.describeRefusal(refusal), Where: originOf(resp.URI), Back: x.findWayBack()}
 	if resp.IsFormPost() {
 		p.Action = resp.URI
 		p.Params = resp.Params

@@ -66,6 +66,7 @@ type (
 	}
 	errorPage struct {
 		refusal
+		Back wayBack
 		// The link or form that lets the user continue to the client.
 		Where, Action string
 		Link          template.URL
@@ -185,7 +186,17 @@ type frame struct {
 	Base  string // the issuer's path, which precedes the path of an asset
 
 	RequestID string // by which an administrator finds the cause of an error
+	Unsaved   string // see unsavedParam
+
+	Stamp func() string // for stampField; it may set cookies, so only a page with a form calls it
 }
+
+// unsavedParam tells the page after a form why that form has changed nothing. Its values follow.
+const (
+	unsavedParam   = "unsaved"
+	unsavedExpired = "expired" // the form, or the login behind it, was too old
+	unsavedBefore  = "before"  // the browser had already set a password in another form
+)
 
 // T returns the localized message for key, or key itself if there is none. A test detects missing keys.
 func (f *frame) T(key string) string {
@@ -203,7 +214,7 @@ func (x *pageRequest) localText(key string) string {
 // With returns the data for rendering a nested HTML template. The result has f's language and translations,
 // and holds part in its Page field.
 func (f *frame) With(part any) *frame {
-	return &frame{Lang: f.Lang, Words: f.Words, Page: part, Base: f.Base}
+	return &frame{Lang: f.Lang, Words: f.Words, Page: part, Base: f.Base, Stamp: f.Stamp}
 }
 
 // renderPage renders the named template with model as its data. The argument "to" is the external origin to
@@ -214,6 +225,8 @@ func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	f := &frame{Lang: x.lang, Words: x.p.render.catalogues[x.lang], Page: model, Base: httpapi.BasePath(x.RequestCtx)}
 	f.Brand = brandOf(x.RequestCtx, x.view)
 	f.RequestID = httpapi.RequestID(x.RequestCtx)
+	f.Unsaved = cmp.Or(x.unsaved, x.form.Get(unsavedParam))
+	f.Stamp = x.stamp
 	if err := x.p.render.pages.ExecuteTemplate(&b, name+".html", f); err != nil {
 		return fmt.Errorf("render the page %s: %w", name, err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/i18n"
+	"github.com/keyraft/keyraft/internal/repeats"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
 
@@ -60,7 +61,7 @@ func testPageModels() map[string]any {
 		"email":        &emailPage{Action: "/a", Back: "/account", Token: hostile, Address: hostile, Wrong: "email.wrong"},
 		"verify":       &verifyPage{Action: "/a", Back: "/account", Token: hostile, Link: hostile, Address: hostile, User: hostile},
 		"ended_link":   &endedLinkPage{Account: "/account", Forgot: "/forgot"},
-		"password_set": &passwordSetPage{Account: "/account", Portal: "/portal/login"},
+		"password_set": &passwordSetPage{Account: "/account", Next: wayBack{"/portal/login", "account.portal"}},
 		"account": &accountPage{
 			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true,
 			Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},
@@ -125,7 +126,8 @@ func renderTestPage(t *testing.T, lang, name string, model any) (string, *fastht
 	})
 	v, err := n.View(t.Context(), state.Linearizable)
 	require.NoError(t, err)
-	x := &pageRequest{RequestCtx: &fasthttp.RequestCtx{}, p: &pages{render: r}, lang: lang, view: v, tenant: "acme"}
+	p := &pages{Deps: Deps{Repeats: repeats.New(repeats.Config{Node: n.ID()})}, render: r}
+	x := &pageRequest{RequestCtx: &fasthttp.RequestCtx{}, p: p, lang: lang, view: v, tenant: "acme"}
 	require.NoError(t, x.renderPage(200, name, "https://app.example", model), name)
 	return string(x.Response.Body()), x.RequestCtx
 }
@@ -175,7 +177,7 @@ func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 	for _, source := range sources { // message keys used in Go code, including errors
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
-		for _, m := range regexp.MustCompile(`"((?:login|factor|totp|passkey|add_passkey|password|new_password|account|outside|forgot|email|logged_out|sign_up|new_account)\.[a-z_]+)"`).FindAllStringSubmatch(string(text), -1) {
+		for _, m := range regexp.MustCompile(`"((?:login|factor|totp|passkey|add_passkey|password|new_password|account|outside|forgot|email|logged_out|sign_up|new_account|error)\.[a-z_]+)"`).FindAllStringSubmatch(string(text), -1) {
 			used = append(used, m[1])
 		}
 	}
@@ -271,5 +273,21 @@ func TestCrossOriginPostsAreDetected(t *testing.T) {
 			c.Request.Header.Set("Origin", tt.origin)
 		}
 		assert.NotEqual(t, tt.refused, sameOrigin(&pageRequest{RequestCtx: c}, "https://sts.example/t/acme"), tt.name)
+	}
+}
+
+// TestEveryFormHasAStamp checks that no form misses the frame in once.go. Those of form_post, error and logged_out go to other sites.
+func TestEveryFormHasAStamp(t *testing.T) {
+	t.Parallel()
+	templates, err := fs.Glob(files, "templates/*.html")
+	require.NoError(t, err)
+	for _, name := range templates {
+		if slices.Contains([]string{"form_post", "error", "logged_out"}, strings.TrimSuffix(filepath.Base(name), ".html")) {
+			continue
+		}
+		text, err := files.ReadFile(name)
+		require.NoError(t, err)
+		stamped := regexp.MustCompile(`<form [^>]*data-form="[^>]*>\{\{template "once" \$\}\}`).FindAll(text, -1)
+		assert.Len(t, stamped, strings.Count(string(text), "<form"), name)
 	}
 }

@@ -12,7 +12,10 @@ import (
 const ResetPath = "/reset"
 
 // passwordSetPage is the template data for the page that confirms a password reset.
-type passwordSetPage struct{ Account, Portal string }
+type passwordSetPage struct {
+	Account string
+	Next    wayBack // optional
+}
 
 // handleReset handles GET /reset. It redirects at once to replace the link's token with a value bound to this
 // browser, which keeps the token out of Referer and history. Opening the link changes nothing,
@@ -26,18 +29,34 @@ func (p *pages) handleReset(x *pageRequest) error {
 		if err != nil {
 			return err
 		}
-		x.redirectTo(x.tenantPath(ResetPath) + "?" + url.Values{"page": {value}}.Encode())
+		x.redirectTo(x.tenantPath(ResetPath) + "?" + x.withApplication(url.Values{"page": {value}}).Encode())
 		x.Response.Header.Set(fasthttp.HeaderReferrerPolicy, "no-referrer")
 		return nil
 	}
 	if x.form.Get("done") == "yes" {
-		page := &passwordSetPage{Account: x.tenantPath(AccountPath)}
-		if x.form.Get("portal") == "yes" {
-			page.Portal = x.portalLoginURL()
-		}
-		return x.renderPage(fasthttp.StatusOK, "password_set", "", page)
+		return x.renderPasswordSet()
 	}
 	return x.renderReset("")
+}
+
+// renderPasswordSet confirms a reset. It leads to the login at which the user has asked for the link, if that was in this browser,
+// or else to that login's application.
+func (x *pageRequest) renderPasswordSet() error {
+	flow, err := interruptedNote.read(x, "")
+	if err != nil {
+		return err
+	}
+
+	page := &passwordSetPage{Account: x.tenantPath(AccountPath)}
+	switch home := x.homeOfClient(x.form.Get("client_id")); {
+	case flow != "":
+		page.Next = wayBack{x.continueURL(flow), "logged_out.back"}
+	case home != "":
+		page.Next = wayBack{home, "logged_out.back"}
+	case x.form.Get("portal") == "yes":
+		page.Next = wayBack{x.portalLoginURL(), "account.portal"}
+	}
+	return x.renderPage(fasthttp.StatusOK, "password_set", "", page)
 }
 
 // renderReset shows the form for choosing a new password after a reset. errKey is the translation key of an
@@ -54,7 +73,7 @@ func (x *pageRequest) renderReset(errKey string) error {
 	return x.renderPage(fasthttp.StatusOK, "new_password", "", &newPasswordPage{
 		Action: x.tenantPath(ResetPath), Name: "page", Value: x.form.Get("page"),
 		Why: "new_password.link", User: user.GetUsername(), Rules: x.passwordRules(), Wrong: errKey,
-		First: user.GetPassword() == "",
+		First: user.GetPassword() == "", Application: x.application(),
 	})
 }
 
@@ -91,8 +110,9 @@ func (p *pages) resetPassword(x *pageRequest) error {
 		return err
 	}
 
+	done := x.withApplication(url.Values{"done": {"yes"}})
 	if x.mayUsePortal(user) {
-		return x.redirectToPage(ResetPath + "?done=yes&portal=yes")
+		done.Set("portal", "yes")
 	}
-	return x.redirectToPage(ResetPath + "?done=yes")
+	return x.finishLink(token, x.tenantPath(ResetPath)+"?"+done.Encode())
 }

@@ -157,6 +157,5 @@ func (p *pages) createAccount(x *pageRequest) error {
 	if user.AwaitsApproval() {
 		done.Set("done", "waits")
 	}
-	x.redirectTo(x.urlTo(NewAccountPath, link.Page, done))
-	return nil
+	return x.finishLink(x.form.Get("link"), x.urlTo(NewAccountPath, link.Page, done))
 }

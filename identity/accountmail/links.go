@@ -51,6 +51,9 @@ func (s *Service) composeLink(v *state.View, user *state.User, d draft) (msg mai
 	}
 	d.tenant = user.GetTenant()
 	d.link = oauth.EndpointURL(d.issuer, path) + "?" + url.Values{parameter: {token.Token}}.Encode()
+	if d.client != "" {
+		d.link += "&" + url.Values{"client_id": {d.client}}.Encode()
+	}
 	d.time = time.Unix(token.Until, 0)
 	return s.compose(d), token.Until, nil
 }
@@ -156,6 +159,7 @@ type resetRequest struct {
 	issuer   string
 	ip       string
 	language string
+	client   string // see WithApplication
 
 	reached chan struct{} // if set, this is no request but a mark of FinishResets, which Run closes
 }
@@ -164,6 +168,13 @@ const (
 	maxLogin     = 256 // bytes; no name or address is longer
 	resetTimeout = 10 * time.Second
 )
+
+type applicationKey struct{}
+
+// WithApplication returns a context in which RequestReset's link names the client at whose login the user has asked for it.
+func WithApplication(ctx context.Context, client string) context.Context {
+	return context.WithValue(ctx, applicationKey{}, strings.Clone(client))
+}
 
 // RequestReset asks for a password reset mail for login, which is a user name or an address. Run looks up the
 // account later, so the result and the duration of this call say nothing about it. ip is the caller's address.
@@ -183,6 +194,7 @@ func (s *Service) RequestReset(ctx context.Context, v *state.View, tenant, login
 	r := resetRequest{
 		tenant: strings.Clone(tenant), login: strings.Clone(login), issuer: issuer, ip: strings.Clone(ip), language: languageOf(ctx, nil),
 	}
+	r.client, _ = ctx.Value(applicationKey{}).(string)
 	if s.byIP.Add(s.cfg.Now(), r.tenant, r.ip) <= maxPerIP {
 		select {
 		case s.resets <- r:
@@ -215,6 +227,7 @@ func (s *Service) answerReset(ctx context.Context, r resetRequest) error {
 		}
 
 		mail := draft{kind: string(identity.LinkPasswordReset), to: user.GetEmail(), issuer: r.issuer, language: languageOf(ctx, user)}
+		mail.client = r.client
 		err := s.queueLink(ctx, v, user, mail)
 		if errors.Is(err, ErrLimit) {
 			continue

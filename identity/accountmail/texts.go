@@ -87,6 +87,7 @@ type draft struct {
 	issuer   string
 	language string
 	link     string
+	client   string    // the ID of the one to which a reset leads back
 	time     time.Time // when the link expires, when the account changed, or when the API ends
 
 	api, successor, application, person string

@@ -192,7 +192,8 @@ func TestWrongCodesLockTheSecondFactor(t *testing.T) {
 	b = s.newBrowser()
 	p = b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	for _, right := range []string{testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second)), codes[0]} {
-		b.SubmitTo(t, p, "/factor", "code", right).FormTo(t, "/factor")
+		p = b.SubmitTo(t, p, "/factor", "code", right)
+		p.FormTo(t, "/factor")
 	}
 	expectAccountPage(t, s.Open(t, "/account")) // existing sessions stay valid
 	users := s.Await(200, "GET", "/admin/v1/users?username=alice", nil).JSON
@@ -273,7 +274,7 @@ func TestPasskeyWorksAloneAndAsSecondFactor(t *testing.T) {
 	assert.Equal(t, "urn:keyraft:acr:2fa", claims["acr"])
 	b.SubmitTo(t, b.Open(t, "/account"), "/account/sessions", "others", "yes")
 	delete(b.Cookies, "__Host-keyraft-session")
-	again := b.SubmitTo(t, p, "/passkey", "answer", answer)
+	again := b.SubmitTo(t, p, "/passkey", "answer", answer, "once", "") // not as a repeat, which gets the first session
 	assert.Nil(t, again.ExternalURL, "the same answer once more")
 	assert.Contains(t, again.Text, `role="alert" id="wrong"`, "the same answer once more")
 

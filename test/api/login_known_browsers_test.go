@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -90,8 +91,8 @@ func TestGuessesAtTheAccountPage(t *testing.T) {
 			submit := func(current string) *testbrowser.Page {
 				return cafe.SubmitTo(t, p, "/account/password", "current", current, "new", otherPhrase, "again", otherPhrase)
 			}
-			for range 11 {
-				submit("wrong")
+			for i := range 11 {
+				submit(fmt.Sprint("wrong ", i))
 			}
 			assert.Contains(t, submit(phrase).Text, `role="alert"`, "the right one after eleven wrong ones")
 			assert.False(t, canSignIn(t, cafe, phrase), "the login page of that browser is open")

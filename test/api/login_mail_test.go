@@ -226,6 +226,8 @@ func checkVerification(t *testing.T, s *mailFixture) {
 	assert.NotEqual(t, true, s.Expect(200, "GET", "/admin/v1/"+user, nil).JSON["email_verified"], "opening the link verifies the address")
 	p = b.SubmitTo(t, p, "/account/verify")
 	expectTexts(t, p, "E-mail address verified.")
+	expectTexts(t, b.Open(t, link), "E-mail address verified.") // as after Back
+	delete(b.Cookies, "__Host-keyraft-link")                    // as after five minutes
 	expectDeadLink(t, b, "the used link", link)
 
 	form := b.Open(t, linkNamed(t, p, "Use another e-mail address"))

@@ -274,8 +274,8 @@ func TestFormPostResponseMode(t *testing.T) {
 
 	for path, want := range map[string]string{ // the error is translated
 		"/login?ui_locales=de": "<h1>405 So nicht erreichbar</h1><p>Diese Adresse lässt sich nicht direkt öffnen.",
-		authorizePath("redirect_uri", "https://evil.example/", "ui_locales", "de"): `<p class="wrong" lang="en">redirect_uri does not exactly match`,
-		authorizePath("client_id", "nobody", "ui_locales", "de"):                   `<p class="wrong">Diese Anwendung ist hier nicht registriert oder abgeschaltet. <span class="name">(invalid_request)</span>`,
+		authorizePath("redirect_uri", "https://evil.example/", "ui_locales", "de"): `</summary><p lang="en">redirect_uri does not exactly match`,
+		authorizePath("client_id", "nobody", "ui_locales", "de"):                   `<p class="wrong">Diese Anwendung ist hier nicht registriert oder abgeschaltet.</p>`,
 	} {
 		p := s.Open(t, path)
 		assert.Contains(t, p.Text, want, path)

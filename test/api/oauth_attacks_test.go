@@ -273,7 +273,7 @@ func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 				text = text[:from] + text[from+strings.IndexByte(text[from:], '"'):]
 			}
 		}
-		return regexp.MustCompile(`Request ID: .*`).ReplaceAllString(text, "")
+		return regexp.MustCompile(`Request ID: .*|name="once" value="\w+"`).ReplaceAllString(text, "")
 	}
 
 	paths := []string{

@@ -204,7 +204,8 @@ func TestWrongUserCodesBlockOnlyThatUser(t *testing.T) {
 	p.signIn(p.SubmitForm(t, p.Open(t, link)))
 	form := p.Open(t, "/device")
 	for range 9 {
-		expectTexts(t, p.SubmitForm(t, form, "user_code", "BBBBB-BBBBB"), "code is unknown")
+		form = p.SubmitForm(t, form, "user_code", "BBBBB-BBBBB")
+		expectTexts(t, form, "code is unknown")
 	}
 	expectTexts(t, p.SubmitForm(t, form, "user_code", "BBBBB-BBBBB"), "Too many codes")
 	expectTexts(t, p.SubmitForm(t, form, "user_code", code), "Too many codes")
@@ -244,7 +245,8 @@ func TestUsersAnswerOnlyTheirOwnCIBARequests(t *testing.T) {
 	assert.NotNil(t, poll(first, 200)["id_token"])
 	assert.Equal(t, "access_denied", poll(second, 400)["error"])
 	expectTexts(t, p.Open(t, "/requests"), "You have no pending requests")
-	assert.Equal(t, 400, p.SubmitForm(t, yes, "decision", "allow").Status, "a second answer")
+	expectTexts(t, p.SubmitForm(t, yes, "decision", "allow"), "Access allowed") // a repeat
+	assert.Equal(t, 400, p.SubmitForm(t, yes, "decision", "deny").Status, "a second answer")
 
 	ask("for alice alone")
 	p.create("users", map[string]any{"username": "bob", "password": phrase})

@@ -32,13 +32,19 @@ func TestAPartnerSeesOnlyTheCompanysBrand(t *testing.T) {
 
 // startWithMail starts a node and a real mail server. In env, KEYRAFT_INBOX is a URL that lists the mails of an address.
 func startWithMail(t *testing.T) (env []string) {
+	smtp, inbox := startInbox(t)
+	s := start(t, "--smtp-addr", smtp, "--smtp-security", "none", "--smtp-from", "Keyraft <login@id.example>")
+	return append(s.env(), "KEYRAFT_INBOX="+inbox)
+}
+
+// startInbox starts a real mail server. It returns its address, and the URL for KEYRAFT_INBOX.
+func startInbox(t *testing.T) (addr, url string) {
 	smtp := testpeer.StartSMTP(t)
 	inbox := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		assert.NoError(t, json.NewEncoder(w).Encode(readMails(t, smtp, r.FormValue("to"))))
 	}))
 	t.Cleanup(inbox.Close)
-	s := start(t, "--smtp-addr", smtp.Plain, "--smtp-security", "none", "--smtp-from", "Keyraft <login@id.example>")
-	return append(s.env(), "KEYRAFT_INBOX="+inbox.URL)
+	return smtp.Plain, inbox.URL
 }
 
 // readMails returns all mails that an address has got so far.

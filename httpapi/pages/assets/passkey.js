@@ -44,8 +44,14 @@
 
   for (const form of document.querySelectorAll("form[data-passkey]")) {
     form.hidden = false;
+    // A challenge counts once. So a second tap asks for no second answer, but sends the first again.
+    let isAsking = false;
+    let isAnswered = false;
     form.addEventListener("submit", async (event) => {
+      if (isAnswered) return;
       event.preventDefault();
+      if (isAsking) return;
+      isAsking = true;
       const failed = form.querySelector("[data-failed]");
       failed.hidden = true;
       try {
@@ -54,7 +60,10 @@
       } catch {
         failed.hidden = false;
         return;
+      } finally {
+        isAsking = false;
       }
+      isAnswered = true;
       if (document.getElementById("remember")?.checked) { // the checkbox is in the password's form
         form.append(Object.assign(document.createElement("input"), { type: "hidden", name: "remember", value: "yes" }));
       }

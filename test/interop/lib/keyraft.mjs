@@ -113,7 +113,7 @@ async function send({ url, method, body }, jar) {
 function formOf(page) {
   const action = text(/<form [^>]*action="([^"]*)"/.exec(page)[1])
   const fields = new URLSearchParams()
-  for (const [tag] of page.matchAll(/<input [^>]*value="[^>]*>/g)) { // those with something in them
+  for (const [tag] of page.split('</form>')[0].matchAll(/<input [^>]*value="[^>]*>/g)) { // those with something in them
     fields.append(text(/ name="([^"]*)"/.exec(tag)[1]), text(/ value="([^"]*)"/.exec(tag)[1]))
   }
   return [action, fields]
