@@ -32,8 +32,8 @@ func allComparisons() []comparison {
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
 		"introspect_leader", "introspect_follower", "opaque_issue_3voters", fourWritersRow, loneRefreshRow, gatewayStartRow,
-		verifierStartRow, proxyPlanRow, "tls_kept", "tls_resumed", "tls_full", "tls_full_rsa",
-	}, rowNames(new(testbed).trafficSetups())...) {
+		verifierStartRow, proxyPlanRow, "tls_kept", "tls_resumed", "tls_full", "tls_full_rsa", providerLoginRow,
+	}, rowNames(slices.Concat(new(testbed).trafficSetups(), new(testbed).serviceSetups()))...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
 	for _, row := range []string{"opaque_issue_1voter", "revoke", "opaque_issue_3voters"} {
@@ -129,7 +129,7 @@ func dataSetOf(row string) string {
 	case row == usersRefreshRow, row == usersLoginRow:
 		return "users"
 	}
-	return ""
+	return serviceOf(row)
 }
 
 // groupRows returns the groups of benchmarks that share their servers, because they have the same data set.
@@ -146,17 +146,18 @@ func groupRows(rows []string) (groups [][]string) {
 // cutIntoTurns returns the options for one turn of a benchmark, and the number of turns in a round.
 // The speed of a shared machine changes within seconds, so the builds alternate in short turns.
 func cutIntoTurns(o options, row string) (each options, turns int) {
-	if dataSetOf(row) != "" { // a request without an index can outlast a turn
+	if dataSetOf(row) != "" && serviceOf(row) == "" { // a request without an index can outlast a turn
 		return o, 1
 	}
 	switch row {
 	case "delta_100_gateways", "idle_cluster", "failover_writes", "failover_silent", "failover_lan", limitsRow,
 		loneRefreshRow, gatewayStartRow, verifierStartRow, besideRS256Row, usersLifeRow, usersSweepRow,
 		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow,
-		applyFirstRow, applyUnchangedRow, applyGrowthRow, importAgainRow, scimMemberRow, scimGrowthRow, scimGroupRow:
+		applyFirstRow, applyUnchangedRow, applyGrowthRow, importAgainRow, callersPageRow, scimMemberRow, scimGrowthRow, scimGroupRow:
 		// Too little happens in a turn.
 		return o, 1
-	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":
+	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader",
+		providerLoginRow:
 		// One slow request for each connection can take a whole turn. Each turn of introspections first issues
 		// its tokens, and the node needs a moment to finish those writes.
 		o.turn *= 5
@@ -220,6 +221,9 @@ func compareRows(ctx context.Context, o options, rows []string, table *loadgen.T
 
 // forBase returns the options for measuring the -base build.
 func (o options) forBase() options {
+	if o.bin != o.base || o.baseSDK != "" {
+		o.sdk = o.baseSDK
+	}
 	o.bin = o.base
 	o.isBase = true
 	return o

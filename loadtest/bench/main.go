@@ -28,6 +28,7 @@ type options struct {
 	bin          string // the keyraft program
 	base         string // another build of keyraft, to compare bin with
 	isBase       bool   // bin is that other build
+	sdk, baseSDK string // the folders with the libraries of both builds
 	gatewayTests string // the test program of internal/gateway/core
 	data, out    string
 	rounds       int
@@ -45,10 +46,11 @@ type options struct {
 }
 
 func run() int {
-	var o options
+	o := options{sdk: "sdk"}
 	var only string
 	flag.StringVar(&o.bin, "bin", filepath.Join("bin", "keyraft"), "the keyraft program")
 	flag.StringVar(&o.base, "base", filepath.Join("bin", "keyraft"), "the build to compare it with")
+	flag.StringVar(&o.baseSDK, "base-sdk", "", "the folder sdk of that build's commit, for the benchmarks service_*")
 	flag.StringVar(&o.gatewayTests, "gateway-tests", filepath.Join("bin", "core.test"), "with -page: the test program of internal/gateway/core")
 	flag.StringVar(&o.data, "data", "build", "parent folder for the servers' data, on the disk to be measured")
 	flag.StringVar(&o.out, "out", filepath.Join("build", "compare.json"), "file for the results of a comparison")

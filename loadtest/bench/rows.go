@@ -108,5 +108,6 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.commandSetups(),
 		s.scimSetups(),
 		s.usersSetups(),
+		s.serviceSetups(),
 	)
 }

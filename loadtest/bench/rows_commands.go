@@ -24,6 +24,7 @@ const (
 	importAgainRow    = "import_again"
 
 	folderObjects  = 2000
+	farObjects     = 10_000
 	applyRoundTrip = 10 * time.Millisecond
 	importedUsers  = 10_000
 )
@@ -93,7 +94,7 @@ func (s *testbed) measureCommandStart(ctx context.Context) (loadgen.Metrics, err
 	return loadgen.Metrics{"cpu_us": float64(total.Microseconds()) / starts}, nil
 }
 
-// blockOfFolder describes ten objects. Its argument is the number of the block.
+// blockOfFolder describes ten objects, half of them subscriptions. Its arguments are the number of the block and that of the next one.
 const blockOfFolder = `---
 {kind: Scope, name: scope-%[1]d}
 ---
@@ -103,17 +104,17 @@ const blockOfFolder = `---
 ---
 {kind: Client, name: second-%[1]d, spec: {grant_types: [client_credentials]}}
 ---
-{kind: Application, name: first-%[1]d}
----
-{kind: Application, name: second-%[1]d}
+{kind: Application, name: shop-%[1]d}
 ---
 {kind: Subscription, spec: {api: api-%[1]d, client_id: first-%[1]d}}
 ---
 {kind: Subscription, spec: {api: api-%[1]d, client_id: second-%[1]d}}
 ---
-{kind: Subscription, spec: {api: api-%[1]d, application: first-%[1]d}}
+{kind: Subscription, spec: {api: api-%[1]d, application: shop-%[1]d}}
 ---
-{kind: Subscription, spec: {api: api-%[1]d, application: second-%[1]d}}
+{kind: Subscription, spec: {api: api-%[2]d, client_id: first-%[1]d}}
+---
+{kind: Subscription, spec: {api: api-%[2]d, application: shop-%[1]d}}
 `
 
 // folder is a file for `keyraft apply`, and the tenant that it describes.
@@ -127,9 +128,11 @@ func (s *testbed) newFolder(ctx context.Context, v *runningServer, objects uint6
 	tenant, err := v.addTenant(ctx)
 	f := folder{path: filepath.Join(s.dir, tenant+".yaml"), tenant: tenant}
 	text := []byte("{kind: Owner, name: bench}\n")
-	for ; f.objects < int(s.o.sized(objects)); f.objects += 10 {
-		text = fmt.Appendf(text, blockOfFolder, f.objects/10)
+	blocks := max(int(s.o.sized(objects)+9)/10, 2)
+	for n := range blocks {
+		text = fmt.Appendf(text, blockOfFolder, n, (n+1)%blocks)
 	}
+	f.objects = 10 * blocks
 	return f, errors.Join(err, os.WriteFile(f.path, text, 0o600))
 }
 
@@ -169,7 +172,7 @@ func (s *testbed) prepareFarApply(ctx context.Context) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, _, err := s.applyNewFolder(ctx, v, folderObjects)
+	f, _, err := s.applyNewFolder(ctx, v, farObjects)
 	if err != nil {
 		return nil, err
 	}

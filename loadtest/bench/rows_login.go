@@ -16,7 +16,10 @@ const (
 )
 
 func (s *testbed) loginSetups() []rowSetup {
-	return []rowSetup{{"code_login", s.prepareLogin("code_login", false)}, {"refresh_rotate", s.prepareLogin("refresh_rotate", true)}}
+	return []rowSetup{
+		{"code_login", s.prepareLogin("code_login", false)}, {"refresh_rotate", s.prepareLogin("refresh_rotate", true)},
+		{providerLoginRow, s.prepareProviderLogin},
+	}
 }
 
 // prepareLogin returns the setup function for a benchmark of logins or, if refresh is true, token refreshes.

@@ -14,6 +14,7 @@ import (
 
 const (
 	popularAPIRow  = "popular_api"
+	callersPageRow = "callers_first_page"
 	popularAPIPath = "/admin/v1/apis/popular"
 
 	popularSubscribers  = 3000
@@ -30,12 +31,16 @@ func popularAPIComparisons() []comparison {
 	return []comparison{
 		{popularAPIRow + "_deleted", popularAPIRow, "delete_wait_ms", "ms"},
 		{popularAPIRow + "_undeleted", popularAPIRow, "undelete_wait_ms", "ms"},
+		{callersPageRow, callersPageRow, "cpu_ms", "ms CPU"},
 	}
 }
 
 func (s *testbed) popularAPISetups() []rowSetup {
 	b := &popularBed{}
-	return []rowSetup{{popularAPIRow, func(ctx context.Context) (runner, error) { return b.measure, b.start(ctx, s) }}}
+	return []rowSetup{
+		{popularAPIRow, func(ctx context.Context) (runner, error) { return b.measure, b.start(ctx, s) }},
+		{callersPageRow, func(ctx context.Context) (runner, error) { return b.measureFirstPage, b.start(ctx, s) }},
+	}
 }
 
 func (b *popularBed) start(ctx context.Context, s *testbed) (err error) {
@@ -102,6 +107,25 @@ func (b *popularBed) measure(ctx context.Context) (loadgen.Metrics, error) {
 
 	m := loadgen.Metrics{"delete_wait_ms": deleted, "undelete_wait_ms": undeleted}
 	return m, b.change(ctx, "PATCH", popularAPIPath, object{"enabled": true})
+}
+
+// measureFirstPage asks for the API's callers as the portal does. A build whose report has no pages refuses that, and sends them all.
+func (b *popularBed) measureFirstPage(ctx context.Context) (loadgen.Metrics, error) {
+	const pageSize, repeats = 50, 3
+	cpu, _, err := measureCPU(func() error {
+		for range repeats {
+			var report struct{ Items []struct{} }
+			err := b.node.api.Call(ctx, "GET", fmt.Sprint(popularAPIPath, "/access?limit=", pageSize), nil, &report)
+			if proc.StatusOf(err) == http.StatusBadRequest {
+				err = b.node.api.Call(ctx, "GET", popularAPIPath+"/access", nil, &report)
+			}
+			if err != nil || len(report.Items) < pageSize {
+				return errors.Join(err, errors.New("the report lacks callers"))
+			}
+		}
+		return nil
+	}, b.node.proc.PID())
+	return loadgen.Metrics{"cpu_ms": millis(cpu) / repeats}, err
 }
 
 // measureWait returns the longest wait of a write during a change, in milliseconds.
