@@ -45,6 +45,11 @@ export class Follower {
   readonly started: Promise<void>
   /** Whether tokens can be accepted now, for a readiness probe. */
   readonly fresh: boolean
+  /**
+   * Verifies a bearer token with jose, or a former server's at a node, and then does what `check` does. It rejects with
+   * TokenRefusedError. The signatures of the last 50,000 to 100,000 tokens are not verified again.
+   */
+  verify(token: string, options: Pick<TokenOptions, 'jwtVerify' | 'issuer' | 'audience'>): Promise<VerifiedToken>
   /** Returns the issuer's keys as the second argument of jwtVerify, which may then throw TokenRefusedError. */
   keys(issuer: string): (header: { kid?: string }) => Promise<{ kty: string }>
   /**

@@ -7,7 +7,9 @@ import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FormerTokens, mayBeFormer } from './former.js'
 import { KINDS, readClocks, State } from './state.js'
+import { VerifiedTokens } from './verified.js'
 
+const TOLERATED = { algorithms: ['ES256', 'EdDSA', 'PS256', 'RS256', 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87'], clockTolerance: 5 }
 const PATIENCE_MS = 5000
 const PRUNE_EVERY_MS = 60_000
 const MAX_PAGE_BYTES = 64 << 20
@@ -39,6 +41,7 @@ export class TokenRefusedError extends Error {
 export class Follower {
   #state = new State()
   #former = new FormerTokens((token) => this.#askAbout(token))
+  #verified = new VerifiedTokens()
   #closing = new AbortController()
   /** @type {Set<{ token: api.VerifiedToken, end: (refusal: TokenRefusedError) => void }>} */
   #watched = new Set()
@@ -73,6 +76,16 @@ export class Follower {
 
   get fresh() {
     return this.#state.freshMs > 0
+  }
+
+  /** @type {api.Follower['verify']} */
+  async verify(token, { jwtVerify, issuer, audience }) {
+    if (!jwtVerify || !issuer || !audience) throw new TypeError("verify needs jose's jwtVerify, an issuer and an audience")
+    const verifyWithJose = () => jwtVerify(token, this.keys(issuer), { issuer, audience, ...TOLERATED }).catch(toRefusal)
+    const verified = await this.verifyFormer(token, { issuer, audience }) ??
+      await this.#verified.verifyOnce(token, jwtVerify, [this.#state.issuersVersion, issuer, audience], verifyWithJose)
+    this.check(verified)
+    return verified
   }
 
   /** @type {api.Follower['keys']} */
@@ -220,6 +233,11 @@ export class Follower {
     const isProblem = response.headers['content-type']?.includes('json')
     throw new Error(`status ${response.statusCode}: ${isProblem ? JSON.parse(body).detail : 'check the URL of the node'}`)
   }
+}
+
+/** @param {any} error from jose @returns {never} */
+function toRefusal(error) {
+  throw error instanceof TokenRefusedError ? error : new TokenRefusedError(error.code === 'ERR_JWT_EXPIRED' ? 'expired' : 'invalid')
 }
 
 /** @param {string} file */

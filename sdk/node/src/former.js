@@ -1,5 +1,6 @@
 /** @import { VerifiedToken } from '../index.js' */
 /** @import { Issuer } from './state.js' */
+import { readUnverified } from './verified.js'
 
 const KEEP_MS = 10_000
 const MAX_KEPT = 10_000
@@ -43,10 +44,6 @@ export class FormerTokens {
  */
 export function mayBeFormer(token, name, { former_until = 0, keys }) {
   if (Date.now() / 1000 >= former_until || token.length > MAX_TOKEN_BYTES) return false
-  try {
-    const [header, claims] = token.split('.', 2).map((part) => JSON.parse(Buffer.from(part, 'base64url').toString()))
-    return !keys.includes(header.kid) && claims.iss === name
-  } catch {
-    return false
-  }
+  const read = readUnverified(token)
+  return read?.payload.iss === name && !keys.includes(read.protectedHeader.kid ?? '')
 }

@@ -3,9 +3,6 @@
 import { STATUS_CODES } from 'node:http'
 import { TokenRefusedError } from './follower.js'
 
-const ALGORITHMS = ['ES256', 'EdDSA', 'PS256', 'RS256', 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87']
-const CLOCK_TOLERANCE_SECONDS = 5
-
 /**
  * Calls `done` when no more of a request can arrive, which may be long after its response.
  * @param {IncomingMessage} req @param {IncomingMessage['socket']} socket @param {() => void} done
@@ -37,8 +34,6 @@ function checkBefore(stream, methods, check) {
 export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [], metadata = false }) {
   const [resource] = [audience].flat()
   if (!jwtVerify || !issuer || !resource) throw new TypeError("requireToken needs jose's jwtVerify, an issuer and an audience")
-  const keys = follower.keys(issuer)
-  const expected = { issuer, audience, algorithms: ALGORITHMS, clockTolerance: CLOCK_TOLERANCE_SECONDS }
   const metadataUrl = metadata ? new URL(resource) : undefined
   if (metadataUrl) metadataUrl.pathname = `/.well-known/oauth-protected-resource${metadataUrl.pathname.replace(/^\/$/, '')}`
   const hints = { scope: scopes.join(' '), resource_metadata: metadataUrl }
@@ -60,9 +55,7 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
     const token = /^Bearer +(.+)$/i.exec(req.headers.authorization ?? '')?.[1]
     if (!token) return refuse(401)
     try {
-      const former = await follower.verifyFormer(token, { issuer, audience })
-      const verified = former ?? await jwtVerify(token, keys, expected)
-      follower.check(verified)
+      const verified = await follower.verify(token, { jwtVerify, issuer, audience })
       const claims = { ...verified.payload }
       const granted = claims.scope ? claims.scope.split(' ') : []
       if (!scopes.every((scope) => granted.includes(scope))) return refuse(403, 'insufficient_scope', 'get a token with more scopes')
@@ -83,9 +76,8 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
         isWatched = false
         release()
       }))
-    } catch (/** @type {any} */ error) {
-      const reason = error.code === 'ERR_JWT_EXPIRED' ? 'expired' : 'invalid'
-      const { status, message } = error instanceof TokenRefusedError ? error : new TokenRefusedError(reason)
+    } catch (error) {
+      const { status, message } = error instanceof TokenRefusedError ? error : new TokenRefusedError('invalid')
       return refuse(status, status === 503 ? 'temporarily_unavailable' : 'invalid_token', message)
     }
   }

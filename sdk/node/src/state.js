@@ -20,6 +20,8 @@ export const readClocks = () => ({ monotonic: performance.now(), wall: Date.now(
 export class State {
   /** @type {Map<string, Issuer>} */
   issuers = new Map()
+  /** Rises with each change of the issuers or their keys. */
+  issuersVersion = 0
   /** @type {Map<string, Map<string, Revocation[]>>} by kind and target */
   #revocations = new Map(KINDS.split(',').map((kind) => [kind, new Map()]))
   #minExp = 0
@@ -43,7 +45,10 @@ export class State {
       const isKnown = known.some((other) => other.seq === revocation.seq && isDeepStrictEqual(other, revocation))
       if (!isKnown) targets?.set(revocation.target, known.concat(revocation))
     }
-    if (page.issuers) this.issuers = new Map(Object.entries(page.issuers))
+    if (page.issuers) {
+      this.issuers = new Map(Object.entries(page.issuers))
+      this.issuersVersion++
+    }
     this.#minExp = page.min_exp ?? this.#minExp
     this.#dropBelow = page.min_exp ?? 0
     if (page.fresh_ms !== undefined) this.#freshUntil = { monotonic: sent.monotonic + page.fresh_ms, wall: sent.wall + page.fresh_ms }

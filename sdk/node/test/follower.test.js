@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
-import { on, once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import { Follower, requireToken } from '../index.js'
 import { readClocks, State } from '../src/state.js'
+import { page, revocation, start, token } from './nodes.js'
 
 const vectors = JSON.parse(readFileSync(new URL('../../testdata/revocation-feed.json', import.meta.url), 'utf8'))
 for (const { name, steps } of vectors.cases) {
@@ -21,35 +20,6 @@ for (const { name, steps } of vectors.cases) {
       }
     }
   })
-}
-
-const token = { protectedHeader: { typ: 'at+jwt', kid: 'k' }, payload: { iss: 'sts', sub: 'ann', exp: 2e9, ev: '1.1' } }
-const page = { cursor: 'first', revocations: [], issuers: { sts: { tenant: 'default', keys: ['k'] } }, fresh_ms: 600_000 }
-const revocation = { seq: 2, tenant: 'default', kind: 'subject', target: 'ann' }
-
-/** Starts a fresh follower of the nodes /a and /b. `answer` ends the waiting poll, and returns the next one. */
-async function start(t, options) {
-  const folder = mkdtempSync(join(tmpdir(), 'keyraft-'))
-  const credentialFile = join(folder, 'credential')
-  writeFileSync(credentialFile, 'old\n')
-  const server = createServer((req, res) => req.method === 'DELETE' && res.writeHead(204).end()).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const requests = on(server, 'request')
-  const base = `http://127.0.0.1:${server.address().port}`
-  const follower = new Follower({ nodes: [`${base}/a`, `${base}/b`], credentialFile, log() {}, ...options })
-  t.after(async () => {
-    await follower.close()
-    server.close().closeAllConnections()
-    rmSync(folder, { recursive: true })
-  })
-  let [req, res] = (await requests.next()).value
-  async function answer(body, status = 200) {
-    if (body !== undefined) res.writeHead(status, { location: '/elsewhere' }).end(JSON.stringify(body))
-    ;[req, res] = (await requests.next()).value
-    return req
-  }
-  await answer(page)
-  return { follower, answer, credentialFile }
 }
 
 for (const [name, body, status] of [

@@ -53,7 +53,7 @@ class _Exchange:
     def __init__(self, middleware: FollowerMiddleware, scope: Scope, receive: Receive, send: Send) -> None:
         self._middleware, self._scope, self._receive, self._send = middleware, scope, receive, send
         self._token: Token | None = None
-        self._watcher: asyncio.Task[None] | None = None
+        self._watcher: asyncio.TimerHandle | asyncio.Task[None] | None = None
         self._headers: Headers | None = None  # of the HTTP response, once it has begun
         self._refused = self._finished = False
 
@@ -76,8 +76,12 @@ class _Exchange:
         verify = partial(self._middleware.verify, **expected)
         may_block = self._middleware.follower.may_block(token, issuer=expected.get("issuer", self._middleware.issuer))
         self._token = await asyncio.to_thread(verify, token) if may_block else verify(token)
-        self._watcher = self._watcher or asyncio.create_task(self._close_when_refused())
+        # Most requests end within a second, and a timer costs them less than a task.
+        self._watcher = self._watcher or asyncio.get_running_loop().call_later(1, self._start_watching)
         return dict(self._token.claims)
+
+    def _start_watching(self) -> None:
+        self._watcher = asyncio.create_task(self._close_when_refused())
 
     async def _close_when_refused(self) -> None:
         while await self._is_allowed():

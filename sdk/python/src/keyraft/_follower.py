@@ -23,6 +23,7 @@ import jwt
 
 from ._former import FormerTokens, may_be_former
 from ._state import KINDS, Issuer, State
+from ._verified import VerifiedTokens, digest_of
 
 log = logging.getLogger("keyraft")
 
@@ -117,26 +118,24 @@ class Follower:
     def verify(self, token: str, *, issuer: str, audience: str | Sequence[str]) -> Token:
         """Verifies a bearer token with PyJWT and the feed's keys, and then does what check() does.
 
+        The signatures of the last 50,000 to 100,000 tokens are not verified again.
         A former server's token is verified by a node, which puts its claims into Keyraft's form. See may_block().
         """
         feed = self._get_feed()
-        feed.await_start()
         if not feed.state.is_fresh():
-            raise TokenRefusedError("stale")
+            feed.await_start()
+            if not feed.state.is_fresh():
+                raise TokenRefusedError("stale")
         if (known := feed.state.issuers.get(issuer)) and may_be_former(token, issuer, known):
             former = feed.verify_former(token, known, [audience] if isinstance(audience, str) else audience)
             self.check(*former)
             return former
-        try:
-            header = jwt.get_unverified_header(token)
-            key = feed.state.issuers[issuer].keys[header["kid"]]
-            claims = jwt.decode(token, key.public, [key.alg], issuer=issuer, audience=audience, leeway=_LEEWAY_SECONDS)
-        except KeyError:
-            raise TokenRefusedError("untrusted") from None
-        except (jwt.PyJWTError, RecursionError, TypeError, ValueError) as error:
-            raise TokenRefusedError("expired" if isinstance(error, jwt.ExpiredSignatureError) else "invalid") from error
-        self.check(header, claims)
-        return Token(header, claims)
+
+        digest = digest_of(token, feed.state.issuers_version, issuer, audience)
+        verified = Token(*(feed.verified.recall(digest, token) or feed.verify_signed(token, issuer, audience)))
+        self.check(*verified)
+        feed.verified.remember(digest)
+        return verified
 
     def may_block(self, token: str, *, issuer: str) -> bool:
         """Whether verify() may wait for a node, so that asynchronous code should call it in a thread."""
@@ -182,6 +181,7 @@ class _Feed:
     def __init__(self, nodes: Sequence[str], credential: Path, query: dict[str, str], timeout: float, tls: ssl.SSLContext | None) -> None:
         host = re.sub(r"[^A-Za-z0-9_.-]", "-", socket.gethostname())[:50]
         self.state = State()
+        self.verified = VerifiedTokens()
         self._former = FormerTokens(self._ask_about)
         self._pid = os.getpid()
         self._nodes = deque(urlsplit(node.rstrip("/")) for node in nodes)
@@ -222,6 +222,16 @@ class _Feed:
                 return
             except Exception as error:
                 log.warning("cannot sign off from Keyraft at %s: %s", node.geturl(), error)
+
+    def verify_signed(self, token: str, issuer: str, audience: str | Sequence[str]) -> Token:
+        try:
+            header = jwt.get_unverified_header(token)
+            key = self.state.issuers[issuer].keys[header["kid"]]
+            return Token(header, jwt.decode(token, key.public, [key.alg], issuer=issuer, audience=audience, leeway=_LEEWAY_SECONDS))
+        except KeyError:
+            raise TokenRefusedError("untrusted") from None
+        except (jwt.PyJWTError, RecursionError, TypeError, ValueError) as error:
+            raise TokenRefusedError("expired" if isinstance(error, jwt.ExpiredSignatureError) else "invalid") from error
 
     def verify_former(self, token: str, issuer: Issuer, audiences: Sequence[str]) -> Token:
         found = self._former.find(token, issuer)

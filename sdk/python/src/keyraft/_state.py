@@ -46,6 +46,7 @@ class State:
 
     def __init__(self) -> None:
         self.issuers: dict[str, Issuer] = {}
+        self.issuers_version = 0  # rises after each change of the issuers or their keys
         self.closed = False
         # By two clocks, since the monotonic one stops while the machine sleeps and the other can be set back.
         self.fresh_until = (0.0, 0.0)
@@ -70,6 +71,7 @@ class State:
                 targets[item["target"]] = (*known, revocation)
         if "issuers" in page:
             self.issuers = {name: Issuer.parse(issuer) for name, issuer in page["issuers"].items()}
+            self.issuers_version += 1
         self._min_exp = int(page.get("min_exp", self._min_exp))
         self._drop_below = int(page.get("min_exp", 0))
         if "fresh_ms" in page:

@@ -5,7 +5,6 @@ import io.github.keyraft.revocations.FormerToken;
 import java.io.IOException;
 import java.util.Map;
 import java.util.function.Supplier;
-import org.springframework.beans.DirectFieldAccessor;
 import org.springframework.core.convert.converter.Converter;
 import org.springframework.security.oauth2.core.OAuth2TokenValidator;
 import org.springframework.security.oauth2.jwt.BadJwtException;
@@ -29,7 +28,7 @@ final class FormerDecoder {
 
     static Jwt decode(Follower follower, JwtDecoder decoder, String token) {
         if (decoder instanceof SupplierJwtDecoder) {
-            return decode(follower, FormerDecoder.<Supplier<JwtDecoder>>readField(decoder, "delegate").get(), token);
+            return decode(follower, Fields.<Supplier<JwtDecoder>>read(decoder, "delegate").get(), token);
         }
         return decoder instanceof NimbusJwtDecoder ? askAndValidate(follower, decoder, token) : decoder.decode(token);
     }
@@ -40,7 +39,7 @@ final class FormerDecoder {
 
         static Mono<Jwt> decode(Follower follower, ReactiveJwtDecoder decoder, String token) {
             if (decoder instanceof SupplierReactiveJwtDecoder) {
-                return FormerDecoder.<Mono<ReactiveJwtDecoder>>readField(decoder, "jwtDecoderMono")
+                return Fields.<Mono<ReactiveJwtDecoder>>read(decoder, "jwtDecoderMono")
                         .flatMap(supplied -> decode(follower, supplied, token));
             }
             if (decoder instanceof NimbusReactiveJwtDecoder) {
@@ -58,18 +57,13 @@ final class FormerDecoder {
             throw new RevocationValidator.StaleException(e);
         }
 
-        Converter<Map<String, Object>, Map<String, Object>> converter = readField(decoder, "claimSetConverter");
+        Converter<Map<String, Object>, Map<String, Object>> converter = Fields.read(decoder, "claimSetConverter");
         Jwt jwt = Jwt.withTokenValue(token).headers(header -> header.putAll(former.header()))
                 .claims(claims -> claims.putAll(converter.convert(former.claims()))).build();
-        var result = FormerDecoder.<OAuth2TokenValidator<Jwt>>readField(decoder, "jwtValidator").validate(jwt);
+        var result = Fields.<OAuth2TokenValidator<Jwt>>read(decoder, "jwtValidator").validate(jwt);
         if (result.hasErrors()) {
             throw new JwtValidationException("the token is not valid for this service; check its issuer and audience", result.getErrors());
         }
         return jwt;
-    }
-
-    @SuppressWarnings("unchecked")
-    private static <T> T readField(Object decoder, String name) {
-        return (T) new DirectFieldAccessor(decoder).getPropertyValue(name);
     }
 }

@@ -59,6 +59,7 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
     public Object postProcessAfterInitialization(Object bean, String name) {
         if (bean instanceof JwtDecoder decoder) {
             seesTokens = true;
+            VerifyOnce.teach(decoder);
             return (JwtDecoder) token -> {
                 Follower follower = validator.get().follower();
                 return checkDecoded(follower.mayBeFormer(token) ? FormerDecoder.decode(follower, decoder, token) : decoder.decode(token));
@@ -118,6 +119,7 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
     /** A class of its own, because a servlet application may lack Reactor. */
     private final class Reactive {
         ReactiveJwtDecoder wrap(ReactiveJwtDecoder decoder) {
+            VerifyOnce.Reactive.teach(decoder);
             return token -> {
                 Follower follower = validator.get().follower();
                 var decoded = follower.mayBeFormer(token) ? FormerDecoder.Reactive.decode(follower, decoder, token) : decoder.decode(token);
@@ -138,11 +140,8 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
         }
     }
 
-    /** Spring has no public hook here. If it renames the field, the application does not start. */
-    @SuppressWarnings("unchecked")
     private static <R> void replaceResolver(Object filter, UnaryOperator<R> wrap) {
-        var fields = new DirectFieldAccessor(filter);
-        fields.setPropertyValue("authenticationManagerResolver", wrap.apply((R) fields.getPropertyValue("authenticationManagerResolver")));
+        Fields.replace(filter, "authenticationManagerResolver", wrap);
     }
 
     private Admission checkAttempt(Authentication attempt) {

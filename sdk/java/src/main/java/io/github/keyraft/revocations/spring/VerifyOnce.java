@@ -1,0 +1,98 @@
+package io.github.keyraft.revocations.spring;
+
+import com.nimbusds.jose.JOSEException;
+import com.nimbusds.jose.proc.BadJOSEException;
+import com.nimbusds.jose.proc.SecurityContext;
+import com.nimbusds.jwt.EncryptedJWT;
+import com.nimbusds.jwt.JWT;
+import com.nimbusds.jwt.JWTClaimsSet;
+import com.nimbusds.jwt.JWTParser;
+import com.nimbusds.jwt.PlainJWT;
+import com.nimbusds.jwt.SignedJWT;
+import com.nimbusds.jwt.proc.JWTProcessor;
+import java.text.ParseException;
+import java.util.function.Supplier;
+import org.springframework.core.convert.converter.Converter;
+import org.springframework.security.oauth2.jwt.JwtDecoder;
+import org.springframework.security.oauth2.jwt.NimbusJwtDecoder;
+import org.springframework.security.oauth2.jwt.NimbusReactiveJwtDecoder;
+import org.springframework.security.oauth2.jwt.ReactiveJwtDecoder;
+import org.springframework.security.oauth2.jwt.SupplierJwtDecoder;
+import org.springframework.security.oauth2.jwt.SupplierReactiveJwtDecoder;
+import org.springframework.util.function.SingletonSupplier;
+import reactor.core.publisher.Mono;
+
+/**
+ * Makes a decoder skip Nimbus, and so the signature, for a token that has passed there before. The decoder's converter and validators
+ * still see every call. A decoder of a class that we do not know stays as it is.
+ */
+final class VerifyOnce implements JWTProcessor<SecurityContext> {
+    private final VerifiedTokens verified = new VerifiedTokens();
+    private final JWTProcessor<SecurityContext> nimbus;
+
+    private VerifyOnce(JWTProcessor<SecurityContext> nimbus) {
+        this.nimbus = nimbus;
+    }
+
+    static JwtDecoder teach(JwtDecoder decoder) {
+        if (decoder instanceof SupplierJwtDecoder) {
+            Fields.<Supplier<JwtDecoder>>replace(decoder, "delegate", supplier -> SingletonSupplier.of(() -> teach(supplier.get())));
+        } else if (decoder instanceof NimbusJwtDecoder) {
+            Fields.<JWTProcessor<SecurityContext>>replace(decoder, "jwtProcessor",
+                    processor -> processor instanceof VerifyOnce ? processor : new VerifyOnce(processor));
+        }
+        return decoder;
+    }
+
+    /** A class of its own, because a servlet application may lack Reactor. */
+    static final class Reactive implements Converter<JWT, Mono<JWTClaimsSet>> {
+        private final VerifiedTokens verified = new VerifiedTokens();
+        private final Converter<JWT, Mono<JWTClaimsSet>> nimbus;
+
+        private Reactive(Converter<JWT, Mono<JWTClaimsSet>> nimbus) {
+            this.nimbus = nimbus;
+        }
+
+        static ReactiveJwtDecoder teach(ReactiveJwtDecoder decoder) {
+            if (decoder instanceof SupplierReactiveJwtDecoder) {
+                Fields.<Mono<ReactiveJwtDecoder>>replace(decoder, "jwtDecoderMono",
+                        supplied -> supplied.map(Reactive::teach).cacheInvalidateIf(_ -> false));
+            } else if (decoder instanceof NimbusReactiveJwtDecoder) {
+                Fields.<Converter<JWT, Mono<JWTClaimsSet>>>replace(decoder, "jwtProcessor",
+                        processor -> processor instanceof Reactive ? processor : new Reactive(processor));
+            }
+            return decoder;
+        }
+
+        @Override
+        public Mono<JWTClaimsSet> convert(JWT jwt) {
+            return verified.recall(jwt).map(Mono::just).orElseGet(() -> nimbus.convert(jwt).map(claims -> verified.remember(jwt, claims)));
+        }
+    }
+
+    @Override
+    public JWTClaimsSet process(JWT jwt, SecurityContext context) throws BadJOSEException, JOSEException {
+        var known = verified.recall(jwt);
+        return known.isPresent() ? known.get() : verified.remember(jwt, nimbus.process(jwt, context));
+    }
+
+    @Override
+    public JWTClaimsSet process(String token, SecurityContext context) throws ParseException, BadJOSEException, JOSEException {
+        return process(JWTParser.parse(token), context);
+    }
+
+    @Override
+    public JWTClaimsSet process(SignedJWT jwt, SecurityContext context) throws BadJOSEException, JOSEException {
+        return process((JWT) jwt, context);
+    }
+
+    @Override
+    public JWTClaimsSet process(PlainJWT jwt, SecurityContext context) throws BadJOSEException, JOSEException {
+        return nimbus.process(jwt, context);
+    }
+
+    @Override
+    public JWTClaimsSet process(EncryptedJWT jwt, SecurityContext context) throws BadJOSEException, JOSEException {
+        return nimbus.process(jwt, context);
+    }
+}

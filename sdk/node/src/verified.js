@@ -1,0 +1,49 @@
+/** @import { VerifiedToken } from '../index.js' */
+import { hash } from 'node:crypto'
+
+const GENERATION = 50_000
+
+/**
+ * Remembers which tokens have passed jose, by their SHA-256 hashes. When the newer of its two sets is full, the older one goes, and
+ * with it the tokens that nobody has used since.
+ */
+export class VerifiedTokens {
+  /** @type {Set<string>} */
+  #newer = new Set()
+  /** @type {Set<string>} */
+  #older = new Set()
+  /** @type {WeakMap<Function, number>} since one route may wrap jose's function to demand more */
+  #verifiers = new WeakMap()
+  #verifierCount = 0
+
+  /**
+   * Calls `verify`, unless it has accepted this token under the same terms and the token has not expired.
+   * @param {string} token @param {Function} jwtVerify @param {unknown[]} terms all else that the verification depends on
+   * @param {() => Promise<VerifiedToken>} verify
+   */
+  async verifyOnce(token, jwtVerify, terms, verify) {
+    const verifier = this.#verifiers.getOrInsertComputed(jwtVerify, () => this.#verifierCount++)
+    const digest = hash('sha256', JSON.stringify([verifier, terms]) + token, 'base64')
+
+    // Each request gets claims of its own, since its handler may change them.
+    const known = this.#newer.has(digest) || this.#older.has(digest) ? readUnverified(token) : undefined
+    const verified = known && Date.now() / 1000 < known.payload.exp ? known : await verify()
+
+    if (this.#newer.size >= GENERATION) [this.#newer, this.#older] = [new Set(), this.#newer]
+    this.#newer.add(digest)
+    return verified
+  }
+}
+
+/**
+ * Returns the header and claims of a JWT, or nothing if it has none.
+ * @param {string} token @returns {VerifiedToken | undefined}
+ */
+export function readUnverified(token) {
+  try {
+    const [protectedHeader, payload] = token.split('.', 2).map((part) => JSON.parse(Buffer.from(part, 'base64url').toString()))
+    return protectedHeader && payload ? { protectedHeader, payload } : undefined
+  } catch {
+    return undefined
+  }
+}
