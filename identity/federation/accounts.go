@@ -445,7 +445,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	}
 
 	if roles := findRoles(p, a.claims); roles != nil {
-		out.RolesInUserinfo = a.issued != nil && !a.issued.hasRoles
+		out.RolesInUserinfo = a.issued != nil && findRoles(p, a.issued.claims) == nil
 		out.RoleSource = p.RoleSource()
 		out.Rules = identity.MatchingRules(roles, p.GetRoleMapping())
 		out.Roles, out.ByName = identity.MapExternalRoles(roles, p)

@@ -67,12 +67,13 @@ type Config struct {
 // Broker runs logins and logouts with external identity providers and SAML applications. The browser carries
 // the sealed state, so any node can continue a flow. It is safe for concurrent use.
 type Broker struct {
-	cfg       Config
-	documents documentCache
-	keySets   verify.RemoteSets
-	rechecks  *fairshare.Queue               // by provider ID
-	failures  bounded.Map[string, *failure]  // of the last login, by provider ID
-	silences  bounded.Map[string, time.Time] // when a recheck last got no answer, by provider ID
+	cfg         Config
+	documents   documentCache[[]byte]
+	discoveries documentCache[discovery]
+	keySets     verify.RemoteSets
+	rechecks    *fairshare.Queue               // by provider ID
+	failures    bounded.Map[string, *failure]  // of the last login, by provider ID
+	silences    bounded.Map[string, time.Time] // when a recheck last got no answer, by provider ID
 	// missingRoles has the roles_claim that the last login has lacked, by provider ID.
 	missingRoles bounded.Map[string, string]
 	lastTokens   bounded.Map[string, lastToken]    // what the last login has brought, by provider ID
@@ -99,8 +100,8 @@ func New(cfg Config) (*Broker, error) {
 	}
 
 	l := &Broker{cfg: cfg, rechecks: fairshare.New(maxRechecks, 16*maxRechecks)}
-	l.documents.now = cfg.Now
-	l.documents.byURL.Max = maxDocuments
+	l.documents.now, l.discoveries.now = cfg.Now, cfg.Now
+	l.documents.byURL.Max, l.discoveries.byURL.Max = maxDocuments, maxDocuments
 	l.keySets = verify.RemoteSets{Now: cfg.Now, Failed: cfg.Failed, Skipped: cfg.KeySkipped}
 	return l, nil
 }

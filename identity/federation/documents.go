@@ -18,25 +18,28 @@ const (
 )
 
 // documentCache caches provider metadata and discovery documents by URL. It is safe for concurrent use.
-type documentCache struct {
+type documentCache[T any] struct {
 	now   func() time.Time
-	byURL fetchcache.Cache[document]
+	byURL fetchcache.Cache[document[T]]
 }
 
-type document struct {
-	data               []byte
+type document[T any] struct {
+	data               T
 	fetchedAt, triedAt time.Time
 	err                error // of the last try
 }
 
 // get returns the cached document for a cacheKey, and calls fetch if it is missing or older than maxAge. Concurrent
 // callers share one fetch.
-func (c *documentCache) get(ctx context.Context, key string, maxAge time.Duration, fetch func() ([]byte, error)) ([]byte, error) {
-	isYounger := func(d document, age time.Duration) bool { return d.data != nil && c.now().Sub(d.fetchedAt) < age }
-	isCurrent := func(d document) bool { return isYounger(d, maxAge) || c.now().Sub(d.triedAt) < retryDocument }
+func (c *documentCache[T]) get(ctx context.Context, key string, maxAge time.Duration, fetch func() (T, error)) (T, error) {
+	var none T
+	isYounger := func(d document[T], age time.Duration) bool {
+		return !d.fetchedAt.IsZero() && c.now().Sub(d.fetchedAt) < age
+	}
+	isCurrent := func(d document[T]) bool { return isYounger(d, maxAge) || c.now().Sub(d.triedAt) < retryDocument }
 
-	d, err := c.byURL.Get(ctx, fetchcache.Key{URL: key}, isCurrent, func(d document) (document, error) {
-		var data []byte
+	d, err := c.byURL.Get(ctx, fetchcache.Key{URL: key}, isCurrent, func(d document[T]) (document[T], error) {
+		var data T
 		d.triedAt = c.now()
 		if data, d.err = fetch(); d.err == nil {
 			d.data = data
@@ -45,11 +48,11 @@ func (c *documentCache) get(ctx context.Context, key string, maxAge time.Duratio
 		return d, nil // a failure is cached too
 	})
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 
 	if d.err != nil && !isYounger(d, staleDocument) {
-		return nil, d.err
+		return none, d.err
 	}
 	return d.data, nil
 }

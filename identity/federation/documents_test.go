@@ -13,7 +13,7 @@ import (
 func TestMetadataIsRefetchedAndOutlastsAnOutage(t *testing.T) {
 	t.Parallel()
 	now, reads, down := time.Unix(1_800_000_000, 0), 0, false
-	d := documentCache{now: func() time.Time { return now }}
+	d := documentCache[[]byte]{now: func() time.Time { return now }}
 	get := func(after, fresh time.Duration, wantReads int, wantGood bool) {
 		t.Helper()
 		now = now.Add(after)

@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
-	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // A login holds the mapped claims that its provider gave it. A recheck replaces them, and takes roles away.
@@ -21,10 +20,7 @@ import (
 func (l *Broker) claimsOf(a *ExternalLogin) *state.LoginClaims {
 	inToken := a.claims
 	if a.issued != nil {
-		inToken = nil
-		if t, err := verify.ParseUpTo(a.issued.ID, maxResponse); err == nil {
-			_ = json.Unmarshal([]byte(t.Claims.Raw), &inToken) // the login has read it before
-		}
+		inToken = a.issued.claims
 	}
 	return l.mapClaims(&answer{claims: a.claims, inToken: inToken}, a.Provider, nil)
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -56,12 +57,17 @@ type discovery struct {
 // loadDiscovery returns a provider's discovery document, using the cache. Its issuer must exactly match the
 // registered issuer, to prevent impersonation (OpenID Connect Discovery §4.3).
 func (l *Broker) loadDiscovery(ctx context.Context, p *state.IdentityProvider) (*discovery, error) {
-	fetch := func() ([]byte, error) { return outbound.BodyOf(l.fetchDiscovery(ctx, p)) }
-	data, err := l.documents.get(ctx, cacheKey(p, configurationOf(p)), freshDocument, fetch)
+	d, err := l.discoveries.get(ctx, cacheKey(p, configurationOf(p)), freshDocument, func() (discovery, error) {
+		data, err := outbound.BodyOf(l.fetchDiscovery(ctx, p))
+		if err != nil {
+			return discovery{}, err
+		}
+		return decodeDiscovery(p, data)
+	})
 	if err != nil {
 		return nil, err
 	}
-	return readDiscovery(p, data)
+	return d.fitTo(p)
 }
 
 func (l *Broker) fetchDiscovery(ctx context.Context, p *state.IdentityProvider) (*outbound.Response, error) {
@@ -73,10 +79,21 @@ func configurationOf(p *state.IdentityProvider) string {
 }
 
 func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
-	at, d := configurationOf(p), new(discovery)
-	if err := outbound.DecodeDocument(data, d); err != nil {
-		return nil, outbound.Explain(at, err)
+	d, err := decodeDiscovery(p, data)
+	if err != nil {
+		return nil, err
 	}
+	return d.fitTo(p)
+}
+
+func decodeDiscovery(p *state.IdentityProvider, data []byte) (d discovery, err error) {
+	err = outbound.DecodeDocument(data, &d)
+	return d, outbound.Explain(configurationOf(p), err)
+}
+
+// fitTo checks a document, which several providers may share, and returns a copy with the endpoints that p uses.
+func (d discovery) fitTo(p *state.IdentityProvider) (*discovery, error) {
+	at := configurationOf(p)
 	switch {
 	case d.Issuer != p.GetIssuer():
 		return nil, fmt.Errorf("%s has the issuer %.200q, not %.200q; register the provider under the issuer that it publishes", at, d.Issuer, p.GetIssuer())
@@ -88,7 +105,7 @@ func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
 		d.Userinfo = cmp.Or(d.MutualTLS.Userinfo, d.Userinfo)
 		d.Revocation = cmp.Or(d.MutualTLS.Revocation, d.Revocation)
 	}
-	return d, nil
+	return &d, nil
 }
 
 // callbackURL returns the redirect URI for a provider. Each provider has its own, to prevent mix-up attacks
@@ -216,7 +233,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 		return nil, l.rejectResponse(p, err)
 	}
 
-	issued.hasRoles = findRoles(p, claims) != nil
+	issued.claims = maps.Clone(claims)
 	err = l.completeClaims(ctx, p, d, issued.Access, claims)
 	if errors.Is(err, errUserinfoFailed) {
 		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, l.unavailableError(p, err)
@@ -256,8 +273,8 @@ type tokenResponse struct {
 
 	endpoint string
 	status   int
-	date     int64 // its header Date, in Unix seconds; 0: it has none
-	hasRoles bool  // in its ID token; set at a login
+	date     int64                      // its header Date, in Unix seconds; 0: it has none
+	claims   map[string]json.RawMessage // of its ID token; set at a login
 }
 
 // errNoAnswer means that a provider has failed, and has not refused anything.
@@ -297,6 +314,11 @@ func (l *Broker) requestTokens(
 	}
 
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
+	// A new connection costs more than the rest of a login. If the provider has used up the code without an answer, the login is lost
+	// anyway, whereas a refresh token that came twice could end its grant.
+	if req.Repeatable = form.Has("code"); req.Repeatable {
+		header["Idempotency-Key"] = nil // not sent, but net/http then repeats a POST whose kept connection was closed
+	}
 	resp, err := l.call(ctx, p, req)
 	if errors.Is(err, outbound.ErrTooLarge) {
 		return nil, fmt.Errorf("call its token endpoint: %w", err)
@@ -415,7 +437,7 @@ func secondsOf(value json.RawMessage) int64 {
 // textOf decodes a string claim. It returns "" for other types.
 func textOf(value json.RawMessage) string {
 	var text string
-	if json.Unmarshal(value, &text) != nil {
+	if len(value) == 0 || json.Unmarshal(value, &text) != nil { // most names are looked for in vain, and an error is costly
 		return ""
 	}
 	return text

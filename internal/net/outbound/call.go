@@ -125,7 +125,7 @@ func (c *Client) newTransport(keep bool) *http.Transport {
 	}
 	if keep {
 		t.MaxIdleConns = 256
-		t.MaxIdleConnsPerHost = 8
+		t.MaxIdleConnsPerHost = 32
 		t.IdleConnTimeout = 30 * time.Second
 	}
 	return t
