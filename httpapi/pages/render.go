@@ -88,7 +88,7 @@ type (
 
 // renderer holds the embedded templates, translations and static files of the HTML pages.
 type renderer struct {
-	pages      *template.Template
+	pages      map[string]func() (*template.Template, error) // by language
 	catalogues httpapi.Catalogues
 	assets     map[string]asset  // by hashed name
 	names      map[string]string // file name → hashed name
@@ -132,8 +132,8 @@ func newRenderer() (*renderer, error) {
 		return nil, err
 	}
 
-	r.pages, err = template.New("").Funcs(template.FuncMap{"asset": r.assetPath}).ParseFS(files, "templates/*.html")
-	return r, err
+	r.pages = r.prepareTemplates(catalogues)
+	return r, nil
 }
 
 // hashedName returns the name under which a file is served. It changes with the content.
@@ -227,7 +227,7 @@ func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	f.RequestID = httpapi.RequestID(x.RequestCtx)
 	f.Unsaved = cmp.Or(x.unsaved, x.form.Get(unsavedParam))
 	f.Stamp = x.stamp
-	if err := x.p.render.pages.ExecuteTemplate(&b, name+".html", f); err != nil {
+	if err := x.p.render.execute(&b, name+".html", f); err != nil {
 		return fmt.Errorf("render the page %s: %w", name, err)
 	}
 	httpapi.SetPageHeaders(&x.Response.Header)
