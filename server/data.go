@@ -194,6 +194,16 @@ func hasState(dir string) bool {
 	return err == nil
 }
 
+// CheckFirstStart returns the errors that would keep a node with these settings from founding a cluster. It returns nil if the node
+// would found none, or if it cannot tell, as for a user who may not look into the data folder.
+func CheckFirstStart(c config.Config) error {
+	_, err := os.Stat(filepath.Join(c.Data, identityFile))
+	if mayFound := c.Bootstrap || c.IsFirstPeer(); !mayFound || !errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return c.CheckFounding()
+}
+
 // credentials holds the initial credentials that the first node of a cluster prints.
 type credentials struct {
 	AdminToken        string `json:"admin_token,omitempty"`

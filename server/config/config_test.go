@@ -322,7 +322,7 @@ func TestExamplesLoad(t *testing.T) {
 	require.NoError(t, err)
 	_, got, err := config.Load(config.Sources{File: write(t, uncomment(config.ServerExample()))})
 	require.NoError(t, err)
-	set := []string{"data_dir", "node_id", "issuer", "bootstrap"}
+	set := []string{"data_dir", "node_id", "issuer", "bootstrap", "seal.key_file"}
 	dependent := []string{
 		"gateway_gossip_addr", "api_advertise_addr", "cluster_advertise_addr", "gossip_advertise_addr", "gateway_gossip_advertise_addr",
 	}

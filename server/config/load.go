@@ -79,6 +79,9 @@ func LoadGateway(s Sources) (Gateway, Settings, error) {
 	return g, settings, check(errs, settings, g.Validate)
 }
 
+// Check calls validate, and adds to each of its errors where the setting was defined.
+func (s Settings) Check(validate func() error) error { return check(nil, s, validate) }
+
 // check calls validate and returns its errors together with the parse errors in errs, or nil if there are
 // none. It omits validation errors for settings that already have an error.
 func check(errs Errors, settings Settings, validate func() error) error {

@@ -9,10 +9,11 @@ import (
 // set; the others are commented out with their defaults.
 func ServerExample() string {
 	return renderExample(serverSchema(), "# Configuration of a Keyraft node: keyraft server --config THIS_FILE\n", map[string]string{
-		"data_dir":  "/var/lib/keyraft",
-		"node_id":   "node1",
-		"issuer":    "https://login.example.com",
-		"bootstrap": "true",
+		"data_dir":      "/var/lib/keyraft",
+		"node_id":       "node1",
+		"issuer":        "https://login.example.com",
+		"bootstrap":     "true",
+		"seal.key_file": "/etc/keyraft/seal.key",
 	})
 }
 

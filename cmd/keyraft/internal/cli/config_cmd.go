@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
 )
 
@@ -20,14 +21,28 @@ func newConfigCommand(io console) *cobra.Command {
 	return cmd
 }
 
-// loadSettings reads the settings of a node or of a gateway, and their warnings.
-func loadSettings(gateway bool, s config.Sources) (config.Settings, []string, error) {
+// loadSettings reads the settings of a node or of a gateway.
+func loadSettings(gateway bool, s config.Sources) (config.Settings, error) {
 	if gateway {
 		_, settings, err := config.LoadGateway(s)
-		return settings, nil, err
+		return settings, err
 	}
+	_, settings, err := config.Load(s)
+	return settings, err
+}
+
+// checkSettings returns the warnings about the settings of a node or of a gateway, and the errors that would end its start.
+func checkSettings(gateway bool, s config.Sources) ([]string, error) {
+	if gateway {
+		_, _, err := config.LoadGateway(s)
+		return nil, err
+	}
+
 	cfg, settings, err := config.Load(s)
-	return settings, cfg.Warnings(), err
+	if err == nil {
+		err = settings.Check(func() error { return server.CheckFirstStart(cfg) })
+	}
+	return cfg.Warnings(), err
 }
 
 // selectSources returns where to read the settings of a node or a gateway. Gateway settings come only from
@@ -69,7 +84,7 @@ func newConfigCheckCommand(io console) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		_, warnings, err := loadSettings(gateway, sources)
+		warnings, err := checkSettings(gateway, sources)
 		return reportCheck(io, out, sources.File, append(warnings, config.UnknownEnv(io.Environ)...), err)
 	}
 	return cmd
@@ -189,7 +204,7 @@ func newConfigShowCommand(io console) *cobra.Command {
 			return err
 		}
 
-		origins, _, err := loadSettings(gateway, sources)
+		origins, err := loadSettings(gateway, sources)
 		if err != nil {
 			return err
 		}

@@ -200,7 +200,6 @@ func TestConfigCommands(t *testing.T) {
 		{args: "config check " + bad, code: 2, shows: []string{bad + ":1: log_format: \"xml\" is not known; use text or json\n", bad + ":2: node_id: takes one string"}},
 		{args: "config check -o json " + bad, code: 2, shows: []string{`"key": "log_format"`, `"ok": false`}},
 		{args: "config check " + good, shows: []string{"ok: " + good}},
-		{args: "config check " + good, shows: []string{"warning: no sealing key is configured"}},
 		{args: "config check --gateway " + gateway, shows: []string{"ok: " + gateway}},
 		{args: "config check --gateway " + good, code: 2, shows: []string{"is not a setting"}},
 		{args: "config check", shows: []string{"ok: environment and flags"}},
