@@ -50,9 +50,10 @@ Ctrl-C or a second signal skips that.`,
 		signal.Ignore(syscall.SIGPIPE) // or the gateway would die with the reader of its access log
 		return origins.Locate(d.RunGateway(cmd.Context(), cfg, origins, io))
 	}
+	cluster := dial.forCluster()
 	children := []*cobra.Command{
-		newGatewayRegisterCommand(dial), newGatewayListCommand(dial), newGatewayDeleteCommand(io, dial),
-		newGatewayWriteOffCommand(io, dial),
+		newGatewayRegisterCommand(cluster), newGatewayListCommand(cluster), newGatewayDeleteCommand(io, cluster),
+		newGatewayWriteOffCommand(io, cluster),
 	}
 	for _, child := range children {
 		addClientFlags(child)

@@ -323,7 +323,7 @@ func (r resolver) connect(kind namedKind) (*api, error) {
 	if err := a.findCredentials(r.cmd); err != nil || a.token.isEmpty() {
 		return nil, err
 	}
-	if kind == kindTenant {
+	if kind == kindTenant || kind == kindGateway || kind == kindAdminToken { // only the cluster lists these
 		a.prefix = ""
 	}
 	if r.isOptional {

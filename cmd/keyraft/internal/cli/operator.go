@@ -15,27 +15,28 @@ import (
 
 // newOperatorCommand builds "keyraft operator", which groups the cluster administration commands.
 func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
+	cluster := dial.forCluster()
 	cmd := newParentCommand("operator", "Manage the cluster: members, snapshots and keys", "  keyraft operator members",
-		newMembersCommand(dial),
-		newStatusCommand(dial),
-		newChecksumCommand(dial),
+		newMembersCommand(cluster),
+		newStatusCommand(cluster),
+		newChecksumCommand(cluster),
 		newExpiringCommand(dial),
-		newLogLevelCommand(dial),
-		newJoinTokenCommand(dial),
-		newRemoveCommand(io, dial),
+		newLogLevelCommand(cluster),
+		newJoinTokenCommand(cluster),
+		newRemoveCommand(io, cluster),
 		newRepairCommand(io, d),
-		newPromoteCommand(dial),
-		newTransferLeaderCommand(dial),
-		newResetClockCommand(io, dial),
+		newPromoteCommand(cluster),
+		newTransferLeaderCommand(cluster),
+		newResetClockCommand(io, cluster),
 		newResumeCommand(dial),
 		newSetIssuerCommand(dial),
-		newTestMailCommand(dial),
+		newTestMailCommand(cluster),
 		newParentCommand("snapshot", "Save, restore and inspect snapshots", "  keyraft operator snapshot save cluster.snap",
-			newSnapshotSaveCommand(dial), newSnapshotConfirmCommand(dial), newSnapshotListCommand(io),
+			newSnapshotSaveCommand(cluster), newSnapshotConfirmCommand(cluster), newSnapshotListCommand(io),
 			newSnapshotRestoreCommand(dial, d.InspectSnapshot),
 			newSnapshotInspectCommand(io, d.InspectSnapshot), newSnapshotRescueCommand(io, d)),
 		newKeyCommand(io, dial),
-		newOperatorTokenCommand(io, dial),
+		newOperatorTokenCommand(io, cluster),
 	)
 	addClientFlags(cmd)
 	return cmd

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -18,10 +19,11 @@ import (
 
 // newTenantCommand builds "keyraft tenant", which creates, changes, suspends and deletes tenants.
 func newTenantCommand(c console, dial dialer) *cobra.Command {
+	cluster := dial.forCluster()
 	cmd := newParentCommand("tenant", "Manage tenants, each with its own issuer, signing keys, users and settings", "  keyraft tenant list",
-		newTenantCreateCommand(dial), newTenantListCommand(dial), newTenantGetCommand(dial), newTenantUpdateCommand(dial),
-		newTenantSwitchCommand(dial, "suspend"), newTenantSwitchCommand(dial, "resume"),
-		newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
+		newTenantCreateCommand(cluster), newTenantListCommand(cluster), newTenantGetCommand(dial), newTenantUpdateCommand(dial),
+		newTenantSwitchCommand(cluster, "suspend"), newTenantSwitchCommand(cluster, "resume"),
+		newTenantDeleteCommand(c, cluster), newTenantTokenCommand(c, cluster))
 	cmd.Long = `Manage tenants. A tenant is served under /t/ID or at the root of its own host, and signs
 tokens with its own signing keys. Use --tenant to select a tenant in other commands. See
 docs/operate/tenants.md.`
@@ -103,6 +105,14 @@ func newTenantListCommand(dial dialer) *cobra.Command {
 	return cmd
 }
 
+// reachRecordOf leaves the chosen tenant's path for that of the cluster if the record is another tenant's. Its own stays there, since
+// its administrators are known nowhere else.
+func (a *api) reachRecordOf(tenant string) {
+	if a.prefix != "/t/"+url.PathEscape(tenant) {
+		a.prefix = ""
+	}
+}
+
 func newTenantGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use:     "get TENANT",
@@ -110,6 +120,7 @@ func newTenantGetCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft tenant get default",
 		Args:    requireArgs("TENANT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			api.reachRecordOf(args[0])
 			return api.run(cmd.Context(), admin.GetTenant(args[0]), asObject)
 		}),
 	}
@@ -139,6 +150,7 @@ are described in docs/reference/tenant-settings.md.`,
 			if err != nil {
 				return err
 			}
+			api.reachRecordOf(args[0])
 			change := admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members)
 			return api.runReviewed(cmd.Context(), change, "", asResult("updated"))
 		},
@@ -310,6 +322,10 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 		Use: strings.Join(append([]string{"create"}, t.tenantArg...), " "), Short: "Create an admin token; it is shown only once",
 		Example: example + " create" + t.example + " --name CI --ttl 720h", Args: requireArgs(t.tenantArg...),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if tenant, _ := cmd.Flags().GetString("tenant"); t.tenantArg == nil && tenant != "" && tenant != "default" {
+				return usage.Errorf("this token would be for the whole cluster; run 'keyraft tenant token create %s'", oneLine(tenant))
+			}
+
 			body := admin.TenantTokenRequest{Name: name, RevokeOnly: optional(revokeOnly)}
 			if backupOnly {
 				body.BackupOnly = &backupOnly
