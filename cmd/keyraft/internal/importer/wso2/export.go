@@ -115,6 +115,7 @@ func (m *migration) read() (err error) {
 	if err := m.AnnounceFile(m.files.Clients, importer.KindClient, m.ReadClients); err != nil {
 		return err
 	}
+	m.usersAreGrouped = areUsersGrouped(m.files.Users)
 	if err := m.AnnounceFile(m.files.Users, importer.KindUser, m.ReadUsers); err != nil {
 		return err
 	}

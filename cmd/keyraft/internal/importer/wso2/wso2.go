@@ -31,7 +31,8 @@ type Converter struct {
 	// TenantScopes holds the scopes that are registered here, by name.
 	TenantScopes map[string]importer.NamedRecord
 
-	isKey func(client string) bool // whether it becomes the key of an application; nil: none does
+	isKey           func(client string) bool // whether it becomes the key of an application; nil: none does
+	usersAreGrouped bool                     // the rows of each user stand together
 }
 
 // HarmlessColumns returns the columns of WSO2's tables that only serve its own bookkeeping.
@@ -301,10 +302,10 @@ func lockColumn(claim, column string) string {
 		"LOWER(U.UM_USER_NAME) AND I.DATA_KEY = 'http://wso2.org/claims/identity/" + claim + "') AS " + column + ","
 }
 
-// ReadUsers converts the users in t and passes them to emit. It merges consecutive rows of a user, which hold
-// one role each.
+// ReadUsers converts the users in t and passes them to emit. It merges the rows of a user, which hold one role each. Unless these
+// are known to stand together, it holds all users back until the end of the file.
 func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
-	if t.Err = t.ReadHeader("UM_USER_NAME", "UM_USER_PASSWORD", "UM_SALT_VALUE"); t.Err != nil {
+	if t.Err = readUserHeader(t); t.Err != nil {
 		return
 	}
 	if !t.HasColumn("ACCOUNT_LOCKED") && !t.HasColumn("ACCOUNT_DISABLED") {
@@ -312,43 +313,14 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 		return
 	}
 
-	var last *importer.Row
+	held := heldUsers{byName: map[string][]*importer.Row{}}
 	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
-		// One unreadable row refuses all of hers, since it could say that she is locked.
-		sameName := last != nil && r.Name == last.Name
-		if sameName && r.Name != "" && (r.Body == nil || last.Body == nil) {
-			if r.Body == nil {
-				last = r
-			}
-			return
+		if w.usersAreGrouped && held.byName[r.Name] == nil {
+			held.release(emit)
 		}
-
-		// Cells are trimmed, so two users can seem to have one name.
-		sameUser := sameName && r.Body["password_hash"] == last.Body["password_hash"]
-		if sameUser && r.Result == "" && last.Result == "" {
-			for _, role := range r.Roles {
-				if !slices.Contains(last.Roles, role) {
-					last.Roles = append(last.Roles, role)
-				}
-			}
-			if r.Body["enabled"] == false {
-				last.Body["enabled"] = false
-			}
-			for _, detail := range r.Details {
-				last.NoteChange("%s", detail)
-			}
-			return
-		}
-
-		if last != nil {
-			emit(last)
-		}
-		last = r
+		held.add(r)
 	})
-
-	if last != nil {
-		emit(last)
-	}
+	held.release(emit)
 }
 
 func (w *Converter) convertUser(t *importer.Table) *importer.Row {
