@@ -12,30 +12,113 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// WrongOrigin is the reason for which the reverse proxy refuses a web page that an API's allowed origins do not cover.
+// WrongOrigin is the reason for which the gateway refuses a web page that an API's allowed origins do not cover.
 const WrongOrigin core.Reason = "wrong_origin"
 
 const (
 	corsPrefix           = "Access-Control-"
 	headerRequestMethod  = corsPrefix + "Request-Method"
 	headerRequestHeaders = corsPrefix + "Request-Headers"
+	headerAllowOrigin    = corsPrefix + "Allow-Origin"
+	headerAllowCookies   = corsPrefix + "Allow-Credentials"
 
 	// preflightLifetime is how many seconds a browser may keep the answer to a preflight. Until then, a page that has left the list
 	// can still send requests, though it cannot read their answers.
 	preflightLifetime = "600"
 )
 
-// corsWriter gives each answer at an API that lists origins the CORS headers of that list (Fetch Standard §3.2), in the place of any
-// that the backend or a refusal has. It does the same for the portal's calls at any API.
-type corsWriter struct {
-	http.ResponseWriter
+// pageRule is what the allowed origins of an API mean for one request.
+type pageRule struct {
 	isMCP       bool
 	keepsOrigin bool   // the backend gets Origin in any case
 	cookies     bool   // the page may send cookies
 	isOwn       bool   // the page is at the API's own origin
 	allowed     string // the value of Access-Control-Allow-Origin, or "" if the request is from no page that may call
-	getsID      bool   // the next writer adds a request ID
-	hasBegun    bool   // the final status is written
+}
+
+// findPageRule returns false unless the API lists origins, or the request comes from the portal without cookies. api may be nil.
+func findPageRule(api *match.API, origin string, isFromPortal bool) (rule pageRule, applies bool) {
+	rule = pageRule{isMCP: api != nil && api.MCP != nil, keepsOrigin: api != nil && api.Backend.KeepOrigin}
+	listsOrigins := api != nil && len(api.CORS.Origins) > 0
+	switch {
+	case listsOrigins && origin != "" && isListed(api, origin):
+		rule.allowed = origin
+		rule.cookies = api.CORS.Cookies
+		rule.isOwn = isOwnOrigin(api, origin)
+	case isFromPortal:
+		rule.allowed = origin
+	case !listsOrigins:
+		return pageRule{}, false
+	case origin != "" && slices.Contains(api.CORS.Origins, match.AnyOrigin):
+		rule.allowed = match.AnyOrigin
+	}
+	return rule, true
+}
+
+func isListed(api *match.API, origin string) bool {
+	return slices.Contains(api.CORS.Origins, origin) || isOwnOrigin(api, origin)
+}
+
+// isOwnOrigin reports whether an origin is that of the API's address, or of an MCP server's audiences.
+func isOwnOrigin(api *match.API, origin string) bool {
+	sameOrigin := func(address string) bool { return address != "" && oauth.Origin(address) == origin }
+	return sameOrigin(api.Address) || api.MCP != nil && slices.ContainsFunc(api.Audience, sameOrigin)
+}
+
+func (p pageRule) isNamed() bool { return p.allowed != "" && p.allowed != match.AnyOrigin }
+
+func (p pageRule) allowsCookies() bool { return p.cookies && p.isNamed() }
+
+// hidesOrigin reports whether the backend goes without Origin. Many refuse every origin that they do not know themselves.
+func (p pageRule) hidesOrigin() bool { return p.isNamed() && !p.keepsOrigin }
+
+// hidesCookies reports whether the backend goes without the page's cookies, since it may not see that they come from another site.
+func (p pageRule) hidesCookies(origin, host string) bool {
+	return p.isNamed() && !p.cookies && !p.isOwn && !isSameHost(origin, host)
+}
+
+// checkPage refuses a page that CORS alone would not stop. host is the one that the caller has named.
+func (p pageRule) checkPage(in *inputs, origin, host string) *core.Refusal {
+	if origin == "" || p.allowed != "" {
+		return nil
+	}
+
+	// Libraries for WebSockets send the server's own origin. It stays in the request, since the caller chooses Host.
+	foreignSocket := in.upgrades && !isSameHost(origin, host)
+	if !in.isPreflight() && !foreignSocket && !p.isMCP {
+		return nil
+	}
+	return &core.Refusal{
+		Reason: WrongOrigin, Status: http.StatusForbidden,
+		Message: "pages at this origin may not call this API; ask its developer to add the origin to allowed_origins",
+	}
+}
+
+func isSameHost(origin, host string) bool {
+	return strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(host))
+}
+
+func (in *inputs) isPreflight() bool {
+	return in.values[inMethod] == http.MethodOptions && in.hasPreflightHeaders()
+}
+
+// allowPreflight allows whatever the page asks for. The request itself is checked, and a page can read the refusal of that.
+func allowPreflight(set func(name, value string), method string, headers []string) {
+	set("Vary", "Origin, "+headerRequestMethod+", "+headerRequestHeaders)
+	set(corsPrefix+"Allow-Methods", method)
+	if names := strings.Join(headers, ","); names != "" {
+		set(corsPrefix+"Allow-Headers", names)
+	}
+	set(corsPrefix+"Max-Age", preflightLifetime)
+}
+
+// corsWriter gives each answer at an API that lists origins the CORS headers of that list (Fetch Standard §3.2), in the place of any
+// that the backend or a refusal has. It does the same for the portal's calls at any API.
+type corsWriter struct {
+	http.ResponseWriter
+	pageRule
+	getsID   bool // the next writer adds a request ID
+	hasBegun bool // the final status is written
 }
 
 // newCORSWriter returns nil unless the request is for an API that lists origins, or comes from the portal. route is the zero value if
@@ -50,35 +133,13 @@ func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route core
 		origin = origins[0]
 	}
 
-	c := corsWriter{ResponseWriter: w, isMCP: api != nil && api.MCP != nil, getsID: p.server.cfg.AccessLog != nil}
-	c.keepsOrigin = api != nil && api.Backend.KeepOrigin
-	listsOrigins := api != nil && len(api.CORS.Origins) > 0
-	switch {
-	case listsOrigins && origin != "" && isListed(api, origin):
-		c.allowed = origin
-		c.cookies = api.CORS.Cookies
-		c.isOwn = isOwnOrigin(api, origin)
-	case origin != "" && r.Header["Cookie"] == nil && p.router.IsPortalOrigin(origin):
-		c.allowed = origin
-	case !listsOrigins:
+	isFromPortal := origin != "" && r.Header["Cookie"] == nil && p.Gateway.IsPortalOrigin("", origin)
+	rule, applies := findPageRule(api, origin, isFromPortal)
+	if !applies {
 		return nil
-	case origin != "" && slices.Contains(api.CORS.Origins, match.AnyOrigin):
-		c.allowed = match.AnyOrigin
 	}
-	return new(c) // only now, so that other requests allocate nothing
+	return &corsWriter{ResponseWriter: w, pageRule: rule, getsID: p.server.cfg.AccessLog != nil}
 }
-
-func isListed(api *match.API, origin string) bool {
-	return slices.Contains(api.CORS.Origins, origin) || isOwnOrigin(api, origin)
-}
-
-// isOwnOrigin reports whether an origin is that of the API's address, or of an MCP server's audiences.
-func isOwnOrigin(api *match.API, origin string) bool {
-	sameOrigin := func(address string) bool { return address != "" && oauth.Origin(address) == origin }
-	return sameOrigin(api.Address) || api.MCP != nil && slices.ContainsFunc(api.Audience, sameOrigin)
-}
-
-func (c *corsWriter) isNamed() bool { return c.allowed != "" && c.allowed != match.AnyOrigin }
 
 // admitPage answers a preflight, and refuses a page that CORS alone would not stop. If it returns false, it has sent the response.
 func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
@@ -87,50 +148,37 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 		return true
 	}
 
-	preflight := r.Method == http.MethodOptions && in.hasPreflightHeaders()
-	// Libraries for WebSockets send the server's own origin. It stays in the request, since the caller chooses Host.
-	isSameHost := strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
-	foreignSocket := in.upgrades && !isSameHost
-	if (preflight || foreignSocket || c.isMCP) && c.allowed == "" {
-		p.writeRefusal(c, in, &core.Refusal{
-			Reason: WrongOrigin, Status: http.StatusForbidden,
-			Message: "pages at this origin may not call this API; ask its developer to add the origin to allowed_origins",
-		})
+	if refused := c.checkPage(in, origin, r.Host); refused != nil {
+		p.writeRefusal(c, in, refused)
 		return false
 	}
-	if preflight {
+	if in.isPreflight() {
 		c.answerPreflight(r)
 		return false
 	}
 
-	if c.isNamed() && !c.keepsOrigin { // many backends refuse every origin that they do not know themselves
+	if c.hidesOrigin() {
 		delete(r.Header, "Origin")
 	}
-	if c.isNamed() && !c.cookies && !c.isOwn && !isSameHost { // the backend may not see that they come from another site
+	if c.hidesCookies(origin, r.Host) {
 		delete(r.Header, "Cookie")
 	}
 	return true
 }
 
-// answerPreflight allows whatever the page asks for. The request itself is checked, and a page can read the refusal of that.
 func (c *corsWriter) answerPreflight(r *http.Request) {
 	header := c.Header()
-	header.Set("Vary", "Origin, "+headerRequestMethod+", "+headerRequestHeaders)
 	c.allowOrigin(header)
-	header.Set(corsPrefix+"Allow-Methods", r.Header.Get(headerRequestMethod))
-	if names := strings.Join(r.Header[headerRequestHeaders], ","); names != "" {
-		header.Set(corsPrefix+"Allow-Headers", names)
-	}
-	header.Set(corsPrefix+"Max-Age", preflightLifetime)
+	allowPreflight(header.Set, r.Header.Get(headerRequestMethod), r.Header[headerRequestHeaders])
 
 	c.hasBegun = true
 	c.ResponseWriter.WriteHeader(http.StatusNoContent)
 }
 
 func (c *corsWriter) allowOrigin(header http.Header) {
-	header[corsPrefix+"Allow-Origin"] = []string{c.allowed}
-	if c.cookies && c.isNamed() {
-		header[corsPrefix+"Allow-Credentials"] = []string{"true"}
+	header[headerAllowOrigin] = []string{c.allowed}
+	if c.allowsCookies() {
+		header[headerAllowCookies] = []string{"true"}
 	}
 }
 

@@ -18,6 +18,9 @@ const (
 	headerAPI    = "X-Keyraft-Api"    // of a request: the API that is called
 )
 
+// refusalNames are the headers of a refusal that a page must be able to read.
+const refusalNames = "WWW-Authenticate, Retry-After, X-Should-Retry, X-Request-Id, " + headerReason + ", " + figureNames
+
 // BadRequest is the rejection reason for a malformed or ambiguous request.
 const BadRequest core.Reason = "bad_request"
 
@@ -213,11 +216,11 @@ func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 
 	if in.values[inOrigin] != "" && !s.cfg.CheckPreflights {
 		// A refusal holds no data. Without these headers, a page cannot see that it must renew its token.
-		exposed := "WWW-Authenticate, Retry-After, X-Should-Retry, X-Request-Id, " + headerReason + ", " + figureNames
+		exposed := refusalNames
 		if r.Deprecation != nil {
 			exposed += ", " + deprecationNames
 		}
-		out.headers = append(out.headers, header{"Access-Control-Allow-Origin", "*"}, header{headerExpose, exposed})
+		out.headers = append(out.headers, header{headerAllowOrigin, "*"}, header{headerExpose, exposed})
 	}
 
 	if in.isGRPC && r.Limit != nil {

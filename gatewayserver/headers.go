@@ -96,6 +96,7 @@ type inputs struct {
 	ofAPI        []core.Header    // for the backend, once the request is accepted
 
 	replacesCredentials bool // the proxy asks which of the caller's credentials and cookies the backend gets
+	replacesCORS        bool // the proxy asks what the API's allowed origins mean for the request
 
 	forwarded *fasthttp.RequestHeader // the client's headers, if another proxy has sent them by HTTP
 
@@ -149,6 +150,9 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 	}
 	if equalName(name, headerCredentials) {
 		in.replacesCredentials = true
+	}
+	if equalName(name, headerCORS) {
+		in.replacesCORS = true
 	}
 
 	if match.IsMCPHeader(name) {

@@ -86,7 +86,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		TokenSource: g.TokenSource, APIHeaders: g.APIHeaders, BackendKeys: g.BackendKeys, WSO2BackendKeys: g.WSO2BackendKeys,
 		RequireAPI: len(cfg.Audience) == 0 && !cfg.AllowUnnamedAPI,
 		Metadata:   g.BuildMetadata, Proxy: proxy, Tracer: tracer,
-		FindAPI: g.FindAPI, AccessLog: accessLog, IdleTimeout: cfg.IdleTimeout,
+		FindAPI: g.FindAPI, IsPortalOrigin: g.IsPortalOrigin, AccessLog: accessLog, IdleTimeout: cfg.IdleTimeout,
 		Collectors: []prometheus.Collector{
 			process.NewBuildInfo(p.Version), process.CertificateMetrics{"api": process.ListenerExpires(serverConfig)},
 		},

@@ -116,6 +116,8 @@ type Config struct {
 	ReportRefusal func(requestID string, r core.Request, refusal *core.Refusal) (tenant string)
 	// FindAPI is the method of Gateway. If it is nil, the metrics and the access log name no API.
 	FindAPI func(tenant, name string) *match.API
+	// IsPortalOrigin is the method of Gateway. If it is nil, the portal is a page like any other behind another proxy.
+	IsPortalOrigin func(tenant, origin string) bool
 	// AccessLog, if set, gets a line for each call. The server does not close it.
 	AccessLog *AccessLog
 	// IdleTimeout is how long an HTTP connection may wait for its next request. The default is 11 minutes.

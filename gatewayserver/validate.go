@@ -21,6 +21,11 @@ func (s *Server) handleValidate(c *fasthttp.RequestCtx, path string) {
 	if in.values[inMethod] == "" && c.IsOptions() && in.hasPreflightHeaders() {
 		in.values[inMethod] = fasthttp.MethodOptions // the proxy has kept the client's method
 	}
+
+	if rule, applies := s.findForwardedRule(c, &in); applies {
+		s.respondByRule(c, &in, rule)
+		return
+	}
 	s.respond(c, &in, fasthttp.StatusNoContent)
 }
 

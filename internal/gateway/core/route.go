@@ -184,9 +184,10 @@ func (r *Router) FindAPI(host, path string) *match.API {
 }
 
 // IsPortalOrigin reports whether a web origin is that of the tenant's portal, which is served at each of its issuers.
-func (r *Router) IsPortalOrigin(origin string) bool {
-	keys := r.g.view.Load().keys
-	tenant, _ := r.g.resolveTenant(keys, "")
+// tenant may be empty, as in a Request.
+func (g *Gateway) IsPortalOrigin(tenant, origin string) bool {
+	keys := g.view.Load().keys
+	tenant, _ = g.resolveTenant(keys, tenant)
 	own := keys.table.Manager(tenant, match.Resident)
 	if own == nil || origin == "" {
 		return false
