@@ -100,9 +100,10 @@ func TestChart(t *testing.T) {
 	wantText(t, mustRender("--values", "testdata/all-values.yaml"), "kind: Ingress", "kind: NetworkPolicy", `host: "login.example.com"`,
 		"example.com/keyraft@sha256:", "request_client_cert: true", "key_file: /etc/keyraft/tls/tls.key", "priorityClassName: high")
 
-	wantText(t, mustRender("--set", "ingress.enabled=true"), `proxy-body-size: "0"`, `proxy-request-buffering: "off"`, "proxy-buffer-size: 16k")
-	wantText(t, mustRender("--set", "ingress.enabled=true,tls.existingSecret=a", "--set", `ingress.annotations.nginx\.ingress\.kubernetes\.io/proxy-body-size=1g`),
-		"proxy-body-size: 1g", "backend-protocol: HTTPS")
+	if all := mustRender("--values", "testdata/all-values.yaml"); strings.Contains(all, "nginx") {
+		t.Error("the chart depends on ingress-nginx")
+	}
+	wantText(t, mustRender("--set", "ingress.enabled=true,ingress.annotations.body-size=1g"), "body-size: 1g")
 
 	_, spread, _ := strings.Cut(mustRender("--values", "testdata/all-values.yaml"), "topologySpreadConstraints:")
 	spread, _, _ = strings.Cut(spread, "affinity:")
@@ -242,7 +243,7 @@ func TestChartOpensOnlyTheGatewaysProxy(t *testing.T) {
 
 	all := renderGateways("--values", "testdata/all-values.yaml")
 	wantText(t, all, "kind: Ingress", `host: "*.mcp.example.com"`, "port: { name: proxy }", "proxy_listen: :8080", "trusted_hops: 2",
-		"backend-protocol: HTTPS", "shutdown_delay: 5s", "shutdown_timeout: 15s", "terminationGracePeriodSeconds: 30")
+		"for: gateways", "shutdown_delay: 5s", "shutdown_timeout: 15s", "terminationGracePeriodSeconds: 30")
 	wantRules(all, "[[proxy] [ingress] [grpc-ext-authz validate] [envoy] [validate] [monitoring]]")
 	if strings.Contains(all, "preStop") {
 		t.Error("a sleep before shutdown_delay would take the time of the running calls")

@@ -9,7 +9,7 @@ config:
   proxy: { trusted: [10.0.0.0/8] }
 tls: { existingSecret: certificate }
 service: { type: LoadBalancer, port: 8443, annotations: { a: b } }
-ingress: { enabled: true, className: nginx, annotations: { a: b }, tlsSecret: public }
+ingress: { enabled: true, className: traefik, annotations: { a: b }, tlsSecret: public }
 networkPolicy:
   enabled: true
   opsFrom: [{ namespaceSelector: { matchLabels: { name: monitoring } } }]
@@ -38,7 +38,8 @@ gateways:
   enabled: true
   existingSecret: edge
   caSecret: certificate
-  ingress: { enabled: true, hosts: [api.example.com, "*.mcp.example.com"], className: nginx, annotations: { a: b }, tlsSecret: apis }
+  ingress: { enabled: true, hosts: [api.example.com, "*.mcp.example.com"], className: traefik, annotations: { a: b }, tlsSecret: apis }
+  service: { annotations: { for: gateways } }
   config: { ext_authz_grpc_listen: ":9770", tls: { cert_file: /tls/tls.crt, key_file: /tls/tls.key } }
   podAnnotations: { a: b }
   topologySpreadConstraints: [{ maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule }]

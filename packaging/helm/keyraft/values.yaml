@@ -72,8 +72,10 @@ gateways:
     enabled: false
     hosts: [] # such as [api.example.com]
     className: ""
-    annotations: {} # beside those for ingress-nginx, which allow long calls and large bodies
+    annotations: {} # what your controller needs for long calls, large bodies and pods with TLS
     tlsSecret: ""
+  service:
+    annotations: {} # some controllers read here how to reach the pods
   resources:
     requests:
       cpu: 100m
@@ -135,7 +137,7 @@ httpRoute:
 ingress:
   enabled: false # serves the host of the issuer
   className: ""
-  annotations: {} # beside those for ingress-nginx, which allow a restore and the large headers of a login
+  annotations: {} # what your controller needs for long requests, large bodies and headers, and pods with TLS
   tlsSecret: ""
 
 networkPolicy:

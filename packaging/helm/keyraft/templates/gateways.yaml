@@ -28,6 +28,10 @@ data:
 apiVersion: v1
 kind: Service
 {{ $metadata }}
+  {{- with $g.service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   selector:
     {{- toYaml $selector | nindent 4 }}
@@ -111,17 +115,14 @@ spec:
 {{- with $g.ingress }}
 {{- if .enabled }}
 {{- if not .hosts }}{{ fail "set gateways.ingress.hosts to the hosts of your APIs, such as [api.example.com]" }}{{ end }}
-{{- /* By default, ingress-nginx ends a call after 60 s of silence, refuses a body over 1 MiB, and holds an upload back until its end. */}}
-{{- $annotations := dict }}
-{{- range $key, $value := dict "backend-protocol" $scheme "proxy-read-timeout" "660" "proxy-body-size" "0" "proxy-request-buffering" "off" }}
-{{- $_ := set $annotations (print "nginx.ingress.kubernetes.io/" $key) $value }}
-{{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 {{ $metadata }}
+  {{- with .annotations }}
   annotations:
-    {{- mergeOverwrite $annotations .annotations | toYaml | nindent 4 }}
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   {{- with .className }}
   ingressClassName: {{ . | quote }}
