@@ -60,7 +60,7 @@ type proxyGuide struct {
 	addsFigures []int
 	// dropsBodies is set for a proxy that replaces the body of a refusal.
 	dropsBodies bool
-	// answersNoPreflights is set if the test does not run the part of the page that handles CORS.
+	// answersNoPreflights is set if the part of the page that handles CORS is not in effect during checkProxy.
 	answersNoPreflights bool
 	// refusesHTTP2 is set for a proxy that no gRPC client can call.
 	refusesHTTP2 bool
@@ -81,6 +81,10 @@ func startProxyGuide(g *guide) *proxyGuide {
 		if r.URL.Query().Has("own-figures") {
 			w.Header().Set("X-RateLimit-Limit", "999")
 			w.Header().Set("Access-Control-Expose-Headers", "X-Total")
+		}
+		if r.URL.Query().Has("own-cors") {
+			w.Header().Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+			w.Header().Set("Access-Control-Allow-Credentials", "true")
 		}
 
 		body, _ := io.ReadAll(r.Body) // trailers follow the body
@@ -244,10 +248,13 @@ func (p *proxyGuide) checkRules() {
 		assert.Empty(t, sendPreflight(t, base, "https://app.example").header.Get("X-Reached-Api"))
 		assertRefused(t, send(t, "OPTIONS", base+"/orders/5", ""), 401, "Bearer")
 	})
-	if p.answersNoPreflights {
-		return
+	if !p.answersNoPreflights {
+		p.checkCORS()
 	}
+}
 
+func (p *proxyGuide) checkCORS() {
+	reader := p.issue("read")
 	p.checkFronts("the proxy handles CORS", func(t *testing.T, base string) {
 		const page = "https://shop.example"
 		preflight := sendPreflight(t, base, page)
