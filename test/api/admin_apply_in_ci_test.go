@@ -21,10 +21,11 @@ func TestAJobAppliesFilesWithoutAStoredSecret(t *testing.T) {
 	trust := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1]
 	s.expectCLI(0, "apply", "-f", s.writeFile(trust+"  jwks: "+string(key.JWKS(t, "k1"))+"\n"))
 
+	repositoryID := "123456789"
 	ask := func(status int, event, scope string) *Client {
 		jwt := signAsOthersDo(t, key, object{
 			"iss": "https://token.actions.githubusercontent.com", "sub": "repo:acme/config", "aud": s.issuer,
-			"repository": "acme/config", "ref": "refs/heads/main", "event_name": event,
+			"repository": "acme/config", "repository_id": repositoryID, "ref": "refs/heads/main", "event_name": event,
 		})
 		form := newForm("grant_type", "client_credentials", "scope", scope, "client_assertion", jwt,
 			"client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
@@ -43,6 +44,9 @@ func TestAJobAppliesFilesWithoutAStoredSecret(t *testing.T) {
 
 	ask(200, "push", "keyraft:admin").expectCLI(0, "apply", "-f", files, "--yes")
 	assert.Equal(t, "No changes: the cluster matches the files.\n", review.expectCLI(0, "apply", "-f", files, "--dry-run"))
+
+	repositoryID = "987654321" // somebody else has taken the name
+	ask(401, "push", "keyraft:admin")
 }
 
 func TestAKeyManagerForAJobsIssuerListsTheJobAndItsCallsSayWhy(t *testing.T) {
