@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -163,6 +164,9 @@ func (c *cluster) isAdmin(ctx context.Context, tenant string) (bool, error) {
 	})
 }
 
+// longPages is the query for a list of small items, in which each page costs a round trip.
+const longPages = "?limit=1000"
+
 // listAll reads every page of a list.
 func listAll[T any](ctx context.Context, c *cluster, path string) ([]T, error) {
 	all, _, err := listUpTo[T](ctx, c, path, math.MaxInt)
@@ -177,7 +181,7 @@ func listUpTo[T any](ctx context.Context, c *cluster, path string, most int) (al
 		return nil, false, err
 	}
 
-	query.Set("limit", "200") // 200 SAML documents still fit into one response
+	query.Set("limit", cmp.Or(query.Get("limit"), "200")) // 200 SAML documents still fit into one response
 	for {
 		var page struct {
 			Items []T
@@ -200,7 +204,7 @@ type stored struct {
 	members   object // those that a file may have
 	createdAt int64  // Unix seconds; 0 for permanent objects
 	path      string
-	etag      string // "" if it is from a list
+	etag      string // may be "" if it is from a list
 	warnings  []string
 	secret    string // the member of a secret that is stored, but not shown; "" for none
 	newSecret bool   // the response carried a client secret

@@ -3,12 +3,14 @@ package apply
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
+	"strconv"
 )
 
 // A plan reads a kind of which the files have many objects from its list, and not one by one. Whatever the list lacks is still
-// looked for singly, and so is each object before it is changed, since a list has no ETags.
+// looked for singly, and so is each object before it is changed.
 
 const (
 	// leastListed is the number of objects from which a list saves time.
@@ -69,7 +71,11 @@ func (p *Plan) readLists(ctx context.Context, f *Folder) error {
 }
 
 func (c *cluster) readListing(ctx context.Context, of collectionOf, most int) (*listing, error) {
-	all, isWhole, err := listUpTo[object](ctx, c, of.kind.collectionPath(of.tenant), most)
+	path := of.kind.collectionPath(of.tenant)
+	if of.kind.name == kindSubscription {
+		path += longPages
+	}
+	all, isWhole, err := listUpTo[object](ctx, c, path, most)
 	if err != nil {
 		return nil, err
 	}
@@ -109,8 +115,12 @@ func (c *cluster) readListed(ctx context.Context, t target) (*stored, error) {
 	}
 
 	found, err := c.toStored(ctx, t, raw)
-	if found != nil {
-		found.path = t.kind.collectionPath(t.tenant) + "/" + encodeName(cmp.Or(found.id, key))
+	if found == nil {
+		return nil, err
+	}
+	found.path = t.kind.collectionPath(t.tenant) + "/" + encodeName(cmp.Or(found.id, key))
+	if generation, ok := raw["generation"].(json.Number); ok {
+		found.etag = strconv.Quote(generation.String())
 	}
 	return found, err
 }

@@ -182,7 +182,7 @@ func (p *Plan) readTenants(ctx context.Context, f *Folder) error {
 	}
 
 	for _, tenant := range slices.Sorted(maps.Keys(first)) {
-		records, err := listAll[*ownership](ctx, p.cluster, tenantPrefix(tenant)+ownershipsPath)
+		records, err := listAll[*ownership](ctx, p.cluster, tenantPrefix(tenant)+ownershipsPath+longPages)
 		if d := first[tenant]; d != nil && hasStatus(err, http.StatusNotFound) {
 			err = p.addNewTenant(ctx, d)
 		}
