@@ -128,6 +128,8 @@ func dataSetOf(row string) string {
 		return "usage"
 	case row == usersRefreshRow, row == usersLoginRow:
 		return "users"
+	case row == applyUnchangedRow, row == applyExportedRow:
+		return "folder"
 	}
 	return serviceOf(row)
 }
@@ -153,7 +155,7 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 	case "delta_100_gateways", "idle_cluster", "failover_writes", "failover_silent", "failover_lan", limitsRow,
 		loneRefreshRow, gatewayStartRow, verifierStartRow, besideRS256Row, usersLifeRow, usersSweepRow,
 		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow,
-		applyFirstRow, applyUnchangedRow, applyGrowthRow, importAgainRow, callersPageRow, scimMemberRow, scimGrowthRow, scimGroupRow:
+		applyFirstRow, applyGrowthRow, importAgainRow, callersPageRow, scimMemberRow, scimGrowthRow, scimGroupRow:
 		// Too little happens in a turn.
 		return o, 1
 	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader",

@@ -20,6 +20,7 @@ const (
 	commandStartRow   = "command_start"
 	applyFirstRow     = "apply_first"
 	applyUnchangedRow = "apply_unchanged_far"
+	applyExportedRow  = "apply_exported_far"
 	applyGrowthRow    = "apply_growth"
 	importAgainRow    = "import_again"
 
@@ -35,6 +36,7 @@ func commandComparisons() []comparison {
 		{applyFirstRow, applyFirstRow, "ms", "ms"},
 		{applyFirstRow + "_cpu", applyFirstRow, "cpu_ms", "ms CPU"},
 		{applyUnchangedRow, applyUnchangedRow, "ms", "ms"},
+		{applyExportedRow, applyExportedRow, "ms", "ms"},
 		{applyGrowthRow + "_first", applyGrowthRow, "first", "times"},
 		{applyGrowthRow + "_unchanged", applyGrowthRow, "unchanged", "times"},
 		{importAgainRow, importAgainRow, "cpu_ms", "ms CPU"},
@@ -42,10 +44,12 @@ func commandComparisons() []comparison {
 }
 
 func (s *testbed) commandSetups() []rowSetup {
+	far := &farBed{s: s}
 	return []rowSetup{
 		{commandStartRow, func(context.Context) (runner, error) { return s.measureCommandStart, nil }},
 		{applyFirstRow, s.prepareFirstApply},
-		{applyUnchangedRow, s.prepareFarApply},
+		{applyUnchangedRow, far.prepare(&far.written)},
+		{applyExportedRow, far.prepare(&far.exported)},
 		{applyGrowthRow, s.prepareApplyGrowth},
 		{importAgainRow, s.prepareRepeatedImport},
 	}
@@ -167,27 +171,48 @@ func (s *testbed) prepareFirstApply(ctx context.Context) (runner, error) {
 	}, err
 }
 
-func (s *testbed) prepareFarApply(ctx context.Context) (runner, error) {
-	v, err := s.defaultNode(ctx)
-	if err != nil {
-		return nil, err
+// farBed is a node behind a slow line, which has the objects of a folder. The exported files also name the defaults, which spares
+// a dry run for each client and API.
+type farBed struct {
+	s                 *testbed
+	node              runningServer
+	written, exported folder
+}
+
+func (b *farBed) prepare(f *folder) func(context.Context) (runner, error) {
+	return func(ctx context.Context) (_ runner, err error) {
+		if b.node.proc == nil {
+			err = b.start(ctx)
+		}
+		return func(ctx context.Context) (loadgen.Metrics, error) {
+			c, err := b.s.applyAgain(ctx, &b.node, *f)
+			return c.toMetrics(), err
+		}, err
 	}
-	f, _, err := s.applyNewFolder(ctx, v, farObjects)
+}
+
+func (b *farBed) start(ctx context.Context) error {
+	v, err := b.s.defaultNode(ctx)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	if b.written, _, err = b.s.applyNewFolder(ctx, v, farObjects); err != nil {
+		return err
+	}
+	b.exported = folder{path: filepath.Join(b.s.dir, "exported"), tenant: b.written.tenant}
+	_, err = b.s.runCommand(ctx, v, "", "export", "--tenant", b.written.tenant, "--dir", b.exported.path, "--owner", "bench",
+		"--kind", "Scope,API,Client,Application,Subscription")
+	if err != nil {
+		return err
 	}
 
 	ctx, cancel := context.WithCancel(ctx)
-	s.cleanups = append(s.cleanups, cancel)
+	b.s.cleanups = append(b.s.cleanups, cancel)
 	distance := &line{delay: applyRoundTrip / 2}
 	proxy, err := distance.startProxy(ctx, strings.TrimPrefix(v.ready.URL, "http://"))
-	far := *v
-	far.api.Base = "http://" + proxy
-
-	return func(ctx context.Context) (loadgen.Metrics, error) {
-		c, err := s.applyAgain(ctx, &far, f)
-		return c.toMetrics(), err
-	}, err
+	b.node = *v
+	b.node.api.Base = "http://" + proxy
+	return err
 }
 
 // prepareApplyGrowth divides the CPU time for a folder by that for one of a tenth of its size.
