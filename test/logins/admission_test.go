@@ -84,3 +84,22 @@ func TestKeyraftsOwnPagesOfferAProviderToItsDevices(t *testing.T) {
 		assert.Equal(t, isOffered, providerButton.MatchString(page.Text), client)
 	}
 }
+
+func TestLoginsShareAConnectionToTheirProviderAndOutliveIt(t *testing.T) {
+	t.Parallel()
+	s := newVendorSite(t, testpeer.Okta, nodeOptions{})
+	const logins = 4
+	for range logins {
+		s.signIn(online)
+	}
+
+	connections := 0
+	for range s.front.redeemers.Range {
+		connections++
+	}
+	assert.Positive(t, connections)
+	assert.Less(t, connections, logins)
+
+	s.front.CloseClientConnections()
+	assert.True(t, s.signIn(online).isActive())
+}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -175,6 +176,7 @@ type front struct {
 	backend   atomic.Pointer[url.URL]
 	condition atomic.Value
 	hung      atomic.Int64
+	redeemers sync.Map // the addresses from which its token endpoint was called
 }
 
 func newFront(t *testing.T) *front {
@@ -187,6 +189,9 @@ func newFront(t *testing.T) *front {
 	}}
 
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/token") {
+			f.redeemers.Store(r.RemoteAddr, true)
+		}
 		if f.is(hanging) {
 			f.hung.Add(1)
 			testwait.Poll(func() bool { return !f.is(hanging) })
