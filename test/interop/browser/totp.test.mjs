@@ -92,8 +92,8 @@ for (const { way, ...options } of withoutScript) {
       await account.getByText('They are not shown again.').waitFor()
       const codes = await account.getByRole('listitem').allInnerTexts()
       assert.equal(new Set(codes).size, 10)
-      await account.reload() // sends the form again, which must not replace the codes
-      await account.getByRole('button', { name: 'Create new codes' }).waitFor()
+      await account.reload()
+      assert.deepEqual(await account.getByRole('listitem').allInnerTexts(), codes)
 
       const window = await login(t, user)
       await secondStep(window, codes[3])
