@@ -2,7 +2,6 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from contextvars import ContextVar
-from functools import partial
 from typing import Any
 
 from starlette.datastructures import Headers
@@ -22,7 +21,7 @@ class FollowerMiddleware:
 
     def __init__(self, app: ASGIApp, follower: Follower, *, issuer: str, audience: str | Sequence[str]) -> None:
         self.app, self.follower, self.issuer = app, follower, issuer
-        self.verify = partial(follower.verify, issuer=issuer, audience=audience)
+        self.audience = audience
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "lifespan":
@@ -54,7 +53,8 @@ class _Exchange:
         self._middleware, self._scope, self._receive, self._send = middleware, scope, receive, send
         self._token: Token | None = None
         self._watcher: asyncio.TimerHandle | asyncio.Task[None] | None = None
-        self._headers: Headers | None = None  # of the HTTP response, once it has begun
+        self._checked_at: object = None  # the follower's revision
+        self._headers: list[tuple[bytes, bytes]] | None = None  # of the HTTP response, once it has begun
         self._refused = self._finished = False
 
     async def run(self) -> None:
@@ -73,9 +73,15 @@ class _Exchange:
                 self._watcher.cancel()
 
     async def authenticate(self, token: str, **expected: str) -> dict[str, Any]:
-        verify = partial(self._middleware.verify, **expected)
-        may_block = self._middleware.follower.may_block(token, issuer=expected.get("issuer", self._middleware.issuer))
-        self._token = await asyncio.to_thread(verify, token) if may_block else verify(token)
+        follower = self._middleware.follower
+        issuer, audience = expected.get("issuer", self._middleware.issuer), expected.get("audience", self._middleware.audience)
+        revision = follower.revision
+        if follower.may_block(token, issuer=issuer):
+            verified = await asyncio.to_thread(follower.verify, token, issuer=issuer, audience=audience)
+        else:
+            verified = follower.verify(token, issuer=issuer, audience=audience)
+        self._token, self._checked_at = verified, revision
+
         # Most requests end within a second, and a timer costs them less than a task.
         self._watcher = self._watcher or asyncio.get_running_loop().call_later(1, self._start_watching)
         return dict(self._token.claims)
@@ -99,13 +105,17 @@ class _Exchange:
         if not await self._is_allowed():
             raise ConnectionAbortedError("the token of this request is no longer accepted")
         if message["type"] == "http.response.start":
-            self._headers = Headers(raw=list(message.get("headers", ())))
+            self._headers = list(message.get("headers", ()))
         elif message["type"] in ("http.response.body", "websocket.http.response.body", "websocket.close"):
             self._finished = not message.get("more_body")
         await self._send(message)
 
     async def _is_allowed(self) -> bool:
         if self._token and not self._refused and not self._finished:
+            revision = self._middleware.follower.revision
+            if revision and revision is self._checked_at:
+                return True
+            self._checked_at = revision
             try:
                 self._middleware.follower.check(*self._token)
             except TokenRefusedError as refusal:
@@ -115,7 +125,7 @@ class _Exchange:
     async def _refuse(self, refusal: TokenRefusedError) -> None:
         self._refused = True
         # A download must not look complete. Its next write fails instead, and the server drops the connection.
-        self._finished = self._headers is None or self._headers.get("content-type", "").startswith("text/event-stream")
+        self._finished = self._headers is None or Headers(raw=self._headers).get("content-type", "").startswith("text/event-stream")
         with suppress(OSError, RuntimeError):  # the client may have left already
             if self._scope["type"] == "websocket":
                 await self._send({"type": "websocket.close", "code": 1013 if refusal.status == 503 else 1008, "reason": str(refusal)})

@@ -109,6 +109,12 @@ class Follower:
         """Whether tokens can be accepted now, for a readiness probe. It never blocks."""
         return self._get_feed().state.is_fresh()
 
+    @property
+    def revision(self) -> object | None:
+        """While this is the same object, check() says the same about a token as it did after you read this. None if stale."""
+        state = self._get_feed().state
+        return state.revision if state.is_fresh() else None
+
     def start(self) -> None:
         """Follows the feed now, also after close(), and waits up to five seconds for the first data."""
         if self._get_feed().state.closed:

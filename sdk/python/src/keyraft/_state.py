@@ -47,6 +47,7 @@ class State:
     def __init__(self) -> None:
         self.issuers: dict[str, Issuer] = {}
         self.issuers_version = 0  # rises after each change of the issuers or their keys
+        self.revision = object()  # replaced after each page, before the next request confirms it
         self.closed = False
         # By two clocks, since the monotonic one stops while the machine sleeps and the other can be set back.
         self.fresh_until = (0.0, 0.0)
@@ -74,6 +75,7 @@ class State:
             self.issuers_version += 1
         self._min_exp = int(page.get("min_exp", self._min_exp))
         self._drop_below = int(page.get("min_exp", 0))
+        self.revision = object()
         if "fresh_ms" in page:
             self.fresh_until = (sent[0] + page["fresh_ms"] / 1000, sent[1] + page["fresh_ms"] / 1000)
 

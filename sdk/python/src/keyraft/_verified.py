@@ -1,11 +1,11 @@
 """Spares a token that comes again the check of its signature."""
 
 import json
+from base64 import urlsafe_b64decode
+from functools import lru_cache
 from hashlib import sha256
 from time import time
 from typing import Any
-
-from jwt.utils import base64url_decode
 
 _GENERATION = 50_000
 
@@ -24,8 +24,9 @@ class VerifiedTokens:
         """Returns the header and claims of a remembered token that has not expired. The caller may change them."""
         if digest not in self._newer and digest not in self._older:
             return None
-        header, claims = (json.loads(base64url_decode(part).decode()) for part in token.split(".")[:2])
-        return (header, claims) if time() < claims["exp"] else None
+        header, payload, _ = token.split(".")
+        claims = _read_part(payload)
+        return (_read_header(header).copy(), claims) if time() < claims["exp"] else None
 
     def remember(self, digest: bytes) -> None:
         if len(self._newer) >= _GENERATION:
@@ -36,3 +37,11 @@ class VerifiedTokens:
 def digest_of(token: str, *terms: object) -> bytes:
     """Names a token together with all else that its verification depends on."""
     return sha256(f"{terms!r}{token}".encode(errors="surrogatepass")).digest()
+
+
+def _read_part(part: str) -> dict[str, Any]:
+    members: dict[str, Any] = json.loads(urlsafe_b64decode(part.rstrip("=")).decode())
+    return members
+
+
+_read_header = lru_cache(maxsize=32)(_read_part)  # all tokens of one key have the same

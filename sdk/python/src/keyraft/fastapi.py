@@ -22,14 +22,15 @@ class _Bearer(SecurityBase):
         scheme, _, token = connection.headers.get("Authorization", "").partition(" ")
         if scheme.lower() != "bearer":
             raise HTTPException(401, "send an access token in the header Authorization: Bearer", {"WWW-Authenticate": "Bearer"})
+        token = token.strip()
         try:
-            claims = await authenticate(token.strip())
+            claims = await authenticate(token)
         except TokenRefusedError as refusal:
             raise HTTPException(refusal.status, str(refusal), refusal.headers) from refusal
         if not set(required.scopes).issubset(claims.get("scope", "").split()):
             challenge = f'Bearer error="insufficient_scope", scope="{required.scope_str}"'
             raise HTTPException(403, f"get a token with the scope {required.scope_str}", {"WWW-Authenticate": challenge})
-        return token.strip(), claims
+        return token, claims
 
 
 class _RequireToken(_Bearer):
