@@ -34,11 +34,11 @@ type service struct {
 }
 
 var services = []service{
-	{"express", "NODE_ENV=production exec node server.mjs", 10_000},
+	{"express", "NODE_ENV=production exec node server.mjs", 6000},
 	{"fastapi", "exec bin/uvicorn server:app --port $PORT --no-access-log", 1000},
 	{"spring", `exec java -XX:+UseSerialGC -cp 'classes:lib/*' example.Api --server.port=$PORT --server.address=127.0.0.1 \
 		--server.tomcat.max-keep-alive-requests=-1 --keyraft.nodes=$KEYRAFT_ISSUER --keyraft.credential-file=$KEYRAFT_CREDENTIAL_FILE \
-		--spring.security.oauth2.resourceserver.jwt.{issuer-uri=$KEYRAFT_ISSUER,audiences=$KEYRAFT_AUDIENCE}`, 60_000},
+		--spring.security.oauth2.resourceserver.jwt.{issuer-uri=$KEYRAFT_ISSUER,audiences=$KEYRAFT_AUDIENCE}`, 25_000},
 }
 
 func (s *testbed) serviceSetups() (setups []rowSetup) {
@@ -98,14 +98,16 @@ func (b *serviceBed) start(ctx context.Context) (err error) {
 		return err
 	}
 
-	fresh, err := b.newCalls(ctx, b.s.o.sized(b.warmup)/4)
+	// With known tokens alone, the build that remembers them would not get its verification compiled.
+	warmup := b.s.o.sized(b.warmup)
+	fresh, err := b.newCalls(ctx, warmup)
 	if err != nil {
 		return err
 	}
-	if err := fresh.send(ctx, b.s.o.sized(b.warmup)/4); err != nil {
+	if err := fresh.send(ctx, warmup); err != nil {
 		return err
 	}
-	return b.known.send(ctx, b.s.o.sized(b.warmup))
+	return b.known.send(ctx, warmup/2)
 }
 
 func (b *serviceBed) install(ctx context.Context, dir string) error {
