@@ -1,4 +1,5 @@
 /** @import * as api from '../index.js' */
+/** @typedef {{ token: api.VerifiedToken, end: (refusal: TokenRefusedError) => void }} Connection */
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import http from 'node:http'
@@ -43,7 +44,7 @@ export class Follower {
   #former = new FormerTokens((token) => this.#askAbout(token))
   #verified = new VerifiedTokens()
   #closing = new AbortController()
-  /** @type {Set<{ token: api.VerifiedToken, end: (refusal: TokenRefusedError) => void }>} */
+  /** @type {Set<Connection>} */
   #watched = new Set()
   /** @type {NodeJS.Timeout | undefined} */
   #staleTimer
@@ -124,7 +125,7 @@ export class Follower {
   watch(token, end) {
     const connection = { token, end }
     this.#watched.add(connection)
-    this.#endRefused(new Set([connection]))
+    this.#endRefused([connection])
     return () => this.#watched.delete(connection)
   }
 
@@ -135,6 +136,7 @@ export class Follower {
     return this.#finished
   }
 
+  /** @param {Iterable<Connection>} connections */
   #endRefused(connections = this.#watched) {
     for (const connection of connections) {
       const verdict = this.#state.judge(connection.token)

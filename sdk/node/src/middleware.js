@@ -17,10 +17,12 @@ function afterUpload(req, socket, done) {
 }
 
 /**
- * Runs `check` before data passes through a stream's methods. It may destroy the socket, so that a write fails as usual.
- * @param {any} stream @param {string[]} methods @param {() => void} check
+ * Runs `check` before a stream sends data. It may destroy the socket, so that a write fails as usual.
+ * @param {any} stream @param {() => void} check
  */
-function checkBefore(stream, methods, check) {
+function checkBeforeWrites(stream, check) {
+  // Below Express, each property that a response gains takes microseconds. All of HTTP/1's output passes one method.
+  const methods = '_writeRaw' in stream ? ['_writeRaw'] : ['write', 'end', 'flushHeaders', 'writeEarlyHints']
   for (const method of methods.filter((name) => name in stream)) {
     const pass = stream[method]
     stream[method] = (/** @type {unknown[]} */ ...args) => {
@@ -70,8 +72,8 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
       }
       const incoming = exchange === socket ? socket : req
       const { push } = incoming
-      incoming.push = (...args) => !isCut() && push.apply(incoming, args)
-      checkBefore(exchange, ['write', 'end', 'flushHeaders', 'writeEarlyHints'], isCut)
+      if (incoming === socket || !req.complete) incoming.push = (...args) => !isCut() && push.apply(incoming, args)
+      checkBeforeWrites(exchange, isCut)
       exchange.once('close', () => afterUpload(req, socket, () => {
         isWatched = false
         release()

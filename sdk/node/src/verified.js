@@ -26,8 +26,10 @@ export class VerifiedTokens {
     const digest = hash('sha256', JSON.stringify([verifier, terms]) + token, 'base64')
 
     // Each request gets claims of its own, since its handler may change them.
-    const known = this.#newer.has(digest) || this.#older.has(digest) ? readUnverified(token) : undefined
+    const isRecent = this.#newer.has(digest)
+    const known = isRecent || this.#older.has(digest) ? readUnverified(token) : undefined
     const verified = known && Date.now() / 1000 < known.payload.exp ? known : await verify()
+    if (isRecent) return verified
 
     if (this.#newer.size >= GENERATION) [this.#newer, this.#older] = [new Set(), this.#newer]
     this.#newer.add(digest)
@@ -35,14 +37,19 @@ export class VerifiedTokens {
   }
 }
 
+const readPart = (/** @type {string} */ part) => JSON.parse(Buffer.from(part, 'base64url').toString())
+let lastHeader = { text: '', value: {} }
+
 /**
  * Returns the header and claims of a JWT, or nothing if it has none.
  * @param {string} token @returns {VerifiedToken | undefined}
  */
 export function readUnverified(token) {
   try {
-    const [protectedHeader, payload] = token.split('.', 2).map((part) => JSON.parse(Buffer.from(part, 'base64url').toString()))
-    return protectedHeader && payload ? { protectedHeader, payload } : undefined
+    const [header, claims] = token.split('.', 2)
+    if (header !== lastHeader.text) lastHeader = { text: header, value: readPart(header) } // all tokens of one key have the same
+    const [protectedHeader, payload] = [{ ...lastHeader.value }, readPart(claims)]
+    return payload ? { protectedHeader, payload } : undefined
   } catch {
     return undefined
   }

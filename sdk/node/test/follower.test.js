@@ -97,6 +97,24 @@ test('no data passes between a pause and the timer that ends the connection', as
   assert.equal(first, undefined)
 })
 
+for (const [method, data] of [['write', 'late'], ['end', 'late'], ['flushHeaders'], ['writeEarlyHints', { link: '</a>; rel=preload' }]]) {
+  test(`${method} sends nothing between a pause and the timer that ends the connection`, async (t) => {
+    const { follower } = await start(t)
+    const guard = requireToken(follower, { jwtVerify: async () => token, issuer: 'sts', audience: 'orders' })
+    const server = createServer().listen(0, '127.0.0.1')
+    t.after(() => server.close().closeAllConnections())
+    await once(server, 'listening')
+    const client = connect(server.address().port, '127.0.0.1').on('error', () => {})
+    client.write('GET / HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer a\r\n\r\n')
+    const [req, res] = await once(server, 'request')
+    await guard(req, res, () => {})
+    const later = Date.now() + page.fresh_ms
+    t.mock.method(Date, 'now', () => later)
+    res[method](data)
+    assert.equal(await new Promise((resolve) => client.on('data', resolve).on('close', () => resolve())), undefined)
+  })
+}
+
 test('data goes stale while the machine sleeps', () => {
   const state = new State()
   state.apply(page, { ...readClocks(), wall: Date.now() - page.fresh_ms })
