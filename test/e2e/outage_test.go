@@ -55,7 +55,7 @@ func TestOutageModeSurvivesARestartWithoutTheWorkloadsIssuer(t *testing.T) {
 	w := newTestEnv(t)
 	home := w.bootstrapNode("n1")
 	far := w.prepareJoin(home, "n2", "nonvoter").run()
-	assert.Contains(t, w.cli(home, "", "tenant", "set", "default", "outage_bound=25h").err, "at most 24h")
+	assert.Contains(t, w.cli(home, "", "tenant", "set", "default", "outage_bound=25h").err, "at most 24 hours")
 	require.Zero(t, w.cli(home, "", "tenant", "set", "default", "outage_bound=1h").code)
 	assert.Contains(t, w.cli(home, "", "export").out, "outage_bound")
 	idp := testpeer.NewIssuer(t, "ci", "none")

@@ -149,7 +149,7 @@ test('examples fill in the call, in every version of OpenAPI, and versions stand
   assert.equal(await bob.row('Train Travel API').count(), 1)
   await bob.picture('partner-08-versions')
   await bob.row('Train Travel API').getByRole('link', { name: /^1\./ }).click()
-  await bob.main.getByText('Its successor:').getByRole('link', { name: 'rail' }).waitFor()
+  await bob.main.getByText('Its successor:').getByRole('link', { name: 'Train Travel API 2.0.0' }).waitFor()
   await bob.picture('partner-09-deprecated')
   await admin('PATCH', '/apis/trains', { deprecated: false })
   await bob.button('Get a key for this API')

@@ -789,7 +789,7 @@ test('the forms of connectors are German, too, and what the server says is Engli
   await window.getByLabel('JWKS-URL').fill('https://partner.example/jwks')
   await window.getByLabel('Längste Lebensdauer seiner Tokens').fill('1441')
   await window.getByRole('button', { name: 'Speichern' }).click()
-  await window.getByText('0 to 86400 seconds').waitFor()
+  await window.getByText('at most 1 day').waitFor()
 
   await window.goto(`${portal}/kerberos`)
   await window.getByRole('link', { name }).click()
