@@ -22,13 +22,18 @@ export const hasEnded = (of: Retiring) => of.sunset_at !== undefined && of.sunse
 /** takesNewCallers reports whether a further application can get an API. An open one takes them until its sunset. */
 export const takesNewCallers = (of: Retiring & { subscription: string }) => !hasEnded(of) && (!of.deprecated || of.subscription === 'open')
 
-/** APIState says whether gateways serve an API, and what keeps them from that. */
+/** APIState says whether an API is enabled, waits for an administrator or is going to end. One that has ended is only retired. */
 export const APIState = ({ of }: { of: Retiring & { enabled: boolean; unconfirmed?: boolean } }) => {
   const t = useText()
   if (of.enabled && hasEnded(of)) return <State on={false} no={t('sunset.retired')} />
   return (
     <span>
-      {of.enabled && of.unconfirmed ? <Badge color="yellow">{t('apis.waits')}</Badge> : <State on={of.enabled} />}
+      <State on={of.enabled} />
+      {of.unconfirmed && (
+        <Badge color="yellow" ml="xs">
+          {t('apis.waits')}
+        </Badge>
+      )}
       <DeprecatedBadge of={of} />
     </span>
   )
