@@ -168,12 +168,19 @@ const One = ({ id }: { id: string }) => {
     enabled: Boolean(owner),
     queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { search: owner }, signal }),
   }).data?.items.find((a) => a.id === owner)
+  const agents = useGet(
+    ['agents', 'of client', id],
+    '/admin/v1/agents',
+    { query: { search: client.data?.client_id } },
+    { enabled: Boolean(client.data) },
+  )
   const server = useOwnServer()
   if (!isLoaded(client)) return <Unloaded query={client} title={id} back={back} />
   const c = client.data
   const title = c.client_name || c.client_id
   const method = c.token_endpoint_auth_method ?? 'client_secret_basic'
   const byDocument = c.client_id_metadata_document
+  const mayHop = method !== 'none' && !byDocument && !c.shared_by && agents.data?.items.every((a) => a.id !== c.client_id)
   return (
     <RecordPage
       title={title}
@@ -246,11 +253,11 @@ const One = ({ id }: { id: string }) => {
           content: (
             <>
               {!byDocument && <ClientClaims now={c} />}
-              <TokenPreview id={id} settings={c} />
+              {c.enabled && <TokenPreview id={id} settings={c} />}
             </>
           ),
         },
-        method !== 'none' && !byDocument && !c.shared_by && { id: 'hops', label: 'hops.title', content: <ClientHops client={c} /> },
+        mayHop && { id: 'hops', label: 'hops.title', content: <ClientHops client={c} /> },
         server && {
           id: 'examples',
           label: 'tab.examples',

@@ -267,10 +267,11 @@ export const ClientClaims = ({ now }: { now: Client }) => {
 }
 
 /** TokenPreview shows the claims that a client gets with its saved settings. */
-export const TokenPreview = ({ id, settings }: { id: string; settings: unknown }) => {
+export const TokenPreview = ({ id, settings }: { id: string; settings: { grant_types?: string[] } }) => {
   const t = useText()
   const form = useForm({ user: '', scope: '' })
   const { user, scope } = form.values
+  const needsUser = !settings.grant_types?.includes('client_credentials')
   const preview = useAct(
     () => call('post', '/admin/v1/clients/{id}/token-preview', { path: { id }, body: { user, scope: scope.trim() } }),
     [],
@@ -280,7 +281,13 @@ export const TokenPreview = ({ id, settings }: { id: string; settings: unknown }
     <Section title={t('rules.preview')} intro={t('rules.preview_help')}>
       <Form reads of={form} act={preview}>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
-          <Picker of="users" label={t('rules.user')} placeholder={t('rules.no_user')} {...form.pick('user')} />
+          <Picker
+            of="users"
+            label={t('rules.user')}
+            required={needsUser}
+            placeholder={needsUser ? undefined : t('rules.no_user')}
+            {...form.pick('user')}
+          />
           <Picker of="scopes" several label={t('rules.scope')} placeholder={t('common.default')} {...form.pick('scope')} />
         </SimpleGrid>
         <Submit label={t('rules.show')} />

@@ -159,7 +159,8 @@ const refuseOtherScopes = async (seen: Subscription) => {
 
 const Decide = ({ of: s, api, report, onClose, onRefused }: Props & { api: Schemas['API']; onRefused: () => void }) => {
   const t = useText()
-  const [step, setStep] = useState<'approve' | 'decline' | 'block'>('approve')
+  const isTooLate = Boolean(api.deprecated) && s.state === 'requested' // it takes no new subscribers
+  const [step, setStep] = useState<'approve' | 'decline' | 'block'>(isTooLate ? 'decline' : 'approve')
   const asked = {
     key_type: s.production_requested ? 'PRODUCTION' : (s.key_type ?? 'PRODUCTION'),
     plan: api.plans?.find((name) => name === s.plan) ?? '',
@@ -205,6 +206,7 @@ const Decide = ({ of: s, api, report, onClose, onRefused }: Props & { api: Schem
 
   return (
     <Form of={form} act={decide} onError={onError}>
+      {isTooLate && <Text size="sm">{t('sunset.notice')}</Text>}
       {step === 'approve' && (
         <>
           {api.sandbox && asked.key_type === 'PRODUCTION' && (
@@ -263,9 +265,11 @@ const Decide = ({ of: s, api, report, onClose, onRefused }: Props & { api: Schem
         </Group>
       ) : (
         <Group key="refuse" gap="xs" justify="flex-end">
-          <Button variant="default" autoFocus={step === 'block'} onClick={() => go('approve')}>
-            {t('review.back')}
-          </Button>
+          {!isTooLate && (
+            <Button variant="default" autoFocus={step === 'block'} onClick={() => go('approve')}>
+              {t('review.back')}
+            </Button>
+          )}
           <Button type="submit" color="red" loading={decide.isPending}>
             {t(`subs.${step}`)}
           </Button>
