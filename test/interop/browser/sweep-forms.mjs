@@ -240,7 +240,7 @@ export const forms = {
   async 'parts/dialog Danger: second factor'(n) {
     const { id } = await api('POST', '/users', { username: n, imported: { totp_secret: 'JBSWY3DPEHPK3PXPJBSWY3DPEHPK3PXP' } })
     const [factor] = (await api('GET', `/users/${id}/credentials`)).items
-    const prepare = ({ dialog }) => dialog.getByText(`${n} can no longer sign in with it`).waitFor()
+    const prepare = async ({ dialog, picture }) => (await dialog.getByText(`${n} can no longer sign in with it`).waitFor(), picture('delete-factor'))
     return { page: `/users/${id}?tab=sign-ins`, about: `/users/${id}/credentials/${factor.id}`, row: 'authenticator', opens: ['Delete'], prepare, presses: 'Delete', late: 'no longer in the list' }
   },
   'parts/review Decide: approve': async (n) => ({ ...(await request(n)), presses: 'Approve', shows: 'active' }),

@@ -210,6 +210,12 @@ test('a download counts as the last backup, and a long company name is shown who
   await figure.getByText('None').waitFor()
   await Promise.all([ada.window.waitForEvent('download').then((file) => file.path()), ada.button('Download a backup')])
   await figure.getByText(/ago$/).waitFor()
+  await ada.picture('last-backup')
+
+  // After a restart, the nodes tell of no download.
+  await ada.window.route('**/cluster/metrics', () => {})
+  await ada.window.reload()
+  await figure.getByText(/ago$/).waitFor()
 })
 
 test('an admin token that may only read is made, and listed as such', async (t) => {

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"io"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -33,4 +35,35 @@ paths:
 	for _, want := range []string{"urn:orders", `"enabled":false`, "/own", "/shop", `[["read","write"]]`} {
 		assert.Contains(t, stored, want)
 	}
+}
+
+// lateAnswer is a user who answers a question only after a colleague has acted.
+type lateAnswer struct {
+	io.Reader
+	colleague func()
+}
+
+func (a lateAnswer) Read(p []byte) (int, error) {
+	a.colleague()
+	return a.Reader.Read(p)
+}
+
+func TestAYesCountsOnlyForTheImportThatWasShown(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).inTenant(t, "shop")
+	file := filepath.Join(t.TempDir(), "orders.yaml")
+	writeTestFile(t, file, "{openapi: 3.1.0, info: {title: Orders, version: 1}, paths: {/a: {get: {}}, /b: {get: {}}}}")
+	e.run(0, "api", "import", file)
+	e.run(0, "api", "update", "orders", "--closed", "GET /a", "--operation", "GET /b=")
+
+	closeBoth := sync.OnceFunc(func() { e.run(0, "api", "update", "orders", "--closed", "GET /a", "--closed", "GET /b") })
+	var out syncBuffer
+	code := run(t.Context(), []string{"api", "import", file, "--overwrite"}, console{
+		In: lateAnswer{strings.NewReader("y\n"), closeBoth}, Out: &out, Err: &out, Interactive: true,
+		Env: func(name string) (string, bool) { value, ok := e.env[name]; return value, ok },
+	}, deps{})
+
+	assert.Equal(t, 1, code)
+	assert.Contains(t, out.String(), "has changed since the preview")
+	assert.Equal(t, 2, strings.Count(e.Expect(200, "GET", "apis/orders", nil).Body, `"closed":true`))
 }
