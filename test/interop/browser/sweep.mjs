@@ -129,7 +129,8 @@ export async function sweep(person, form) {
   const written = await read()
   if (!goesOn) assert.notEqual(written, unwritten, 'the write whose answer was lost has not happened')
 
-  const [repeat] = await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && r.ok()), press(false)])
+  const isDone = (r) => r.ok() || (r.status() === 404 && r.request().method() === 'DELETE')
+  const [repeat] = await Promise.all([window.waitForResponse((r) => isWrite(r.request()) && isDone(r)), press(false)])
   if (!edits) assert.equal(keyOf(repeat), key) // an edit that the page has seen stored has nothing left to send
   await settles()
   if (once) {

@@ -85,10 +85,7 @@ const retryAfter = (answer: Response) => {
 
 /** changesNothing reports whether a request only reads, as previews and dry runs do too. */
 const changesNothing = (method: string, path: string) =>
-  method === 'GET' ||
-  method === 'HEAD' ||
-  /[?&]dry_run=true(&|$)/.test(path) ||
-  (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
+  method === 'GET' || /[?&]dry_run=true(&|$)/.test(path) || (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
 
 const noAnswer = (reads: boolean) => new Problem(0, reads ? 'unreachable' : 'outcome_unknown', '')
 
@@ -122,7 +119,7 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
     if (answer.status === 401 && !tooLongAgo(answer)) ended()
     throw await refused(answer)
   }
-  const isChange = !['GET', 'HEAD'].includes(init.method ?? 'GET')
+  const isChange = (init.method ?? 'GET') !== 'GET'
   if (isChange && answer.headers.get('Content-Type')?.includes('/json'))
     answered(
       await answer
@@ -228,6 +225,10 @@ export const call = async <P extends keyof paths, M extends Method>(
     } catch (e) {
       if (isUnknown(e)) unsettled.set(request, { headers, options })
       if (!(e instanceof Problem) || attempt > maxRetries) throw e
+      if (repeated && method === 'delete' && e.status === 404) {
+        unsettled.delete(request)
+        return undefined as never // the first attempt has deleted it
+      }
       if (e.code === 'new_scopes' && askAboutScopes) {
         const answer = isPreview ? 'grant_new_scopes' : await askAboutScopes(e)
         options = { ...options, [answer]: true }
@@ -364,9 +365,12 @@ export const saveBlob = (content: Blob, name: string) => {
  * browser marks the request as same-origin. Browsers do that only over TLS or on localhost.
  */
 export const saveLarge = async (path: string, name: string) => {
-  // The page never hears how the browser's download ends. So it asks first, and `save` gets the reason for a refusal.
-  const isOffered = () => renew().then(() => send(path, { method: 'HEAD', headers: { Accept: '*/*' } })) // with a token that lasts
-  if (!isSecureContext || !(await isOffered().catch(() => false))) return void (await save(path, name))
+  // The page never hears how the browser's download ends, and cannot repeat it. So it renews its token, and asks first.
+  const asked = await renew()
+    .then(() => fetch(base + path, { method: 'HEAD', headers: { 'X-Keyraft-Portal': '1' } }))
+    .catch(() => Promise.reject(noAnswer(true)))
+  if (asked.status === 503) throw await refused(asked)
+  if (!isSecureContext || !asked.ok) return void (await save(path, name)) // which gets the reason for a refusal
   Object.assign(document.createElement('a'), { href: base + path, download: name }).click()
 }
 

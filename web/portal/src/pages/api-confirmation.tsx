@@ -105,17 +105,13 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
           )}
           {isOwner && seen.has_draft && (
             <Danger
-              subtle
+              plain
+              small
               label={t('apis.withdraw')}
               title={t('apis.withdraw')}
               act={() => call('delete', '/admin/v1/apis/{id}/draft', { path, match })}
               changes={['apis']}
-              text={
-                <>
-                  {t('apis.withdraw_help')}
-                  {seen.changes.length > 0 && <Difference of={seen.changes} isNew={false} />}
-                </>
-              }
+              text={t('apis.withdraw_help', { names: seen.changes.map((c) => labelOf(t, c.name) ?? c.name).join(', ') })}
             />
           )}
         </Group>

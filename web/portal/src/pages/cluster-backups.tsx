@@ -130,6 +130,7 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
       ? t('cluster.sent', { size: size(b.bytes), whole: b.size ? size(b.size) : '?' })
       : t('cluster.restoring')
   }
+  const isUnavailable = download.error instanceof Problem && download.error.status === 503
   const untold =
     restore.error instanceof Problem && all.some((b) => b.error === (restore.error as Problem).detail) ? undefined : restore.error
   return (
@@ -197,7 +198,7 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
         </Stack>
         {planned && <RestoreReport result={planned} />}
         {!file && restore.told && <RestoreReport result={restore.told} />}
-        <Failure error={download.error ?? compare.error ?? untold} />
+        <Failure error={(isUnavailable ? t('cluster.no_download') : download.error) ?? compare.error ?? untold} />
       </Stack>
     </Section>
   )

@@ -8,8 +8,8 @@ import { isSame } from './merge'
 import { announce } from './notice'
 import { changeWarnings } from './warnings'
 
-/** actions counts the actions under way, and knows which began last. */
-export const actions = { running: 0, latest: undefined as unknown }
+/** actions counts the actions under way, and knows which began last. `steps` grows whenever one begins or is dropped. */
+export const actions = { running: 0, steps: 0, latest: undefined as unknown }
 
 let tellStray: ((error: unknown) => void) | undefined
 /** onStrayFailure registers a callback for the error of a write that its page may be unable to show. */
@@ -59,8 +59,12 @@ export const useAct = <A = void, R = unknown>(
       return
     }
 
+    const wasShown = isMounted.current
+    const [steps, page] = [actions.steps, location.href]
     if (isStale) await refetch(client, changes)
-    const mayBeHidden = isMounted.current ? isStale && !isMerged(error) : true
+
+    const hasMovedOn = steps !== actions.steps || page !== location.href // so she has seen it
+    const mayBeHidden = !wasShown || (isStale && !isMerged(error) && !hasMovedOn)
     if (error && changes.length > 0 && mayBeHidden) tellStray?.(error)
   }
 
@@ -72,6 +76,7 @@ export const useAct = <A = void, R = unknown>(
     if (actions.latest !== underWay) forgetWrites()
     actions.latest = underWay
     actions.running++
+    actions.steps++
     announce() // an earlier confirmation must not stand beside an error
     changeWarnings.clear()
     const at = here()
@@ -87,7 +92,10 @@ export const useAct = <A = void, R = unknown>(
     }
   }
   const reset = () => {
-    if (actions.latest === underWay) forgetWrites()
+    if (actions.latest === underWay) {
+      forgetWrites()
+      actions.steps++
+    }
     if (isUnknown(mutation.error) || isMerged(mutation.error)) void refetch(client, changes)
     mutation.reset()
   }

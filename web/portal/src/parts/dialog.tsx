@@ -115,6 +115,7 @@ type DangerProps = {
   done?: () => void
   subtle?: boolean
   plain?: boolean
+  small?: boolean
   force?: string
 }
 
@@ -122,7 +123,7 @@ type DangerProps = {
  * Danger asks the user to confirm an irreversible action. If `word` is set, the user must type it. If the server rejects
  * the action because the object is in use, `force` labels the button that forces it. With `plain`, only the confirmation is red.
  */
-export const Danger = ({ label, title, text, word, act, changes, done, subtle, plain, force }: DangerProps) => {
+export const Danger = ({ label, title, text, word, act, changes, done, subtle, plain, small, force }: DangerProps) => {
   const t = useText()
   const [open, setOpen] = useState(false)
   const [typed, setTyped] = useState('')
@@ -146,7 +147,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, p
       <WriteButton
         color={plain ? undefined : 'red'}
         variant={subtle ? 'subtle' : plain ? 'default' : 'light'}
-        size={subtle ? 'compact-sm' : 'sm'}
+        size={subtle ? 'compact-sm' : small ? 'xs' : 'sm'}
         onClick={() => {
           setTyped('')
           setOpen(true)

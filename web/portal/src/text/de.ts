@@ -549,7 +549,7 @@ export const de: Record<Key, string> = {
   'apis.access_tokens_help': 'Ist das aus, brauchen Aufrufer einen API-Schlüssel.',
   'apis.draft_help': 'Diese Änderungen warten auf einen Administrator und gelten bis dahin nicht.',
   'apis.new_help': 'Die API lässt niemanden zu, bis ein Administrator sie bestätigt hat.',
-  'apis.withdraw_help': 'Diese Änderungen gehen verloren, und die API bleibt, wie sie gilt. Das lässt sich nicht rückgängig machen.',
+  'apis.withdraw_help': 'Diese Änderungen gehen verloren: {names}. Die API bleibt, wie sie gilt. Das lässt sich nicht rückgängig machen.',
   'apis.withdraw': 'Entwurf verwerfen',
   'apis.new_version': 'Neue Version',
   'apis.new_version_help': 'Sie bekommt die Einstellungen, Tarife, Operationen und Abonnenten von {name}. Dort ändert sich nichts.',
@@ -921,6 +921,8 @@ export const de: Record<Key, string> = {
   'cluster.leaked.nonce': 'Frühere Nonces werden sofort abgelehnt. Clients bekommen von selbst neue.',
   'cluster.last_backup': 'Letzte abgelegte Sicherung: {time}, {size}, unter {place}',
   'cluster.only_downloaded': 'Download vom {time}, nicht als gespeichert bestätigt',
+  'cluster.no_download':
+    'Es wurde keine Sicherung heruntergeladen, weil dieser Knoten keinen Leader erreicht oder überlastet ist. Versuchen Sie es erneut, wenn der Cluster gesund ist.',
   'cluster.no_backup': 'Es ist keine abgelegte Sicherung verzeichnet.',
   'cluster.spare': 'Verkraftet den Ausfall von',
   'cluster.spare_one': '{n} Knoten',

@@ -539,7 +539,7 @@ export const en = {
   'apis.access_tokens_help': 'If this is off, callers need an API key.',
   'apis.draft_help': 'These changes wait for an administrator, and are not in force until then.',
   'apis.new_help': 'The API admits nobody until an administrator has confirmed it.',
-  'apis.withdraw_help': 'These changes are lost, and the API stays as it is in force. This can’t be undone.',
+  'apis.withdraw_help': 'These changes are lost: {names}. The API stays as it is in force. This can’t be undone.',
   'apis.withdraw': 'Discard the draft',
   'apis.new_version': 'New version',
   'apis.new_version_help': 'It gets the settings, plans, operations and subscribers of {name}, which goes on as it is.',
@@ -902,6 +902,8 @@ export const en = {
   'cluster.leaked.nonce': 'Existing nonces become invalid. Clients get a new nonce automatically.',
   'cluster.last_backup': 'Last stored backup: {time}, {size}, at {place}',
   'cluster.only_downloaded': 'Download of {time}, not confirmed as stored',
+  'cluster.no_download':
+    'No backup was downloaded, because this node reaches no leader, or is too busy. Try again when the cluster is healthy.',
   'cluster.no_backup': 'No stored backup is on record.',
   'cluster.spare': 'Can lose',
   'cluster.spare_one': '{n} voter',
