@@ -48,6 +48,7 @@ export async function visit(t, { allowed = /^$/, agrees = () => true, ...options
 // heading waits until the window shows this heading.
 export async function heading(window, text) {
   await window.getByRole('heading', { level: 1, name: text, exact: true }).waitFor()
+  await window.waitForLoadState('domcontentloaded') // what follows the heading may not be parsed yet
 }
 
 // press sends the form by a button, or the one of this name, and waits for where it leads,
