@@ -38,6 +38,9 @@ func (a *api) createResetLink(r *request) error {
 		return err
 	}
 	reset, err := a.Resets.New(r.ctx, r.view, r.tenant, u.GetId())
+	if errors.Is(err, command.Disabled) {
+		return conflictError("conflict", "", "the user is disabled, and could not use the link; enable her first")
+	}
 	if err != nil {
 		return mapUserConflict(err)
 	}

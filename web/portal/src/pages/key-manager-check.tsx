@@ -30,10 +30,10 @@ const outcomeOf = (s: Finding) => (s.works === 'no' && s.ok ? 'limited' : (s.wor
 
 const colours = { yes: 'green', no: 'red', limited: 'yellow', untested: 'gray' }
 
-type Props = { id: string; version: string; isNew: boolean; mayChange: boolean }
+type Props = { id: string; version: string; isNew: boolean; mayChange: boolean; hasSignIn: boolean }
 
 /** ManagerCheck lives one key's life at a key manager, shows what that server can do, and offers to save the proposed settings. */
-export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
+export const ManagerCheck = ({ id, version, isNew, mayChange, hasSignIn }: Props) => {
   const t = useText()
   const path = { id }
   const form = useForm({
@@ -82,9 +82,11 @@ export const ManagerCheck = ({ id, version, isNew, mayChange }: Props) => {
   useEffect(() => signIn.data && awaitReturn(signIn.data.url, run))
   const actions = !signIn.data && (
     <Group gap="xs">
-      <WriteButton variant="default" loading={signIn.isPending} disabled={work.running} onClick={() => signIn.mutate()}>
-        {t('managers.check_user')}
-      </WriteButton>
+      {hasSignIn && (
+        <WriteButton variant="default" loading={signIn.isPending} disabled={work.running} onClick={() => signIn.mutate()}>
+          {t('managers.check_user')}
+        </WriteButton>
+      )}
       <WriteButton variant={isNew ? 'filled' : 'light'} loading={work.running} onClick={() => run()}>
         {t('managers.check_do')}
       </WriteButton>

@@ -162,7 +162,13 @@ export const OneManager = ({ id }: { id: string }) => {
       ]}
     >
       {external ? (
-        <ManagerCheck version={JSON.stringify({ ...m, warnings: undefined })} id={id} isNew={isNew} mayChange={mayChange} />
+        <ManagerCheck
+          version={JSON.stringify({ ...m, warnings: undefined })}
+          id={id}
+          isNew={isNew}
+          mayChange={mayChange}
+          hasSignIn={Boolean(m.endpoints?.authorize)}
+        />
       ) : (
         <Check
           of={m.enabled}

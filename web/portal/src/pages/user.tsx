@@ -152,7 +152,7 @@ export const OneUser = ({ id }: { id: string }) => {
         { id: 'sign-ins', label: 'tab.sign_ins', content: <SignIns id={id} username={u.username} /> },
       ]}
     >
-      {typesPassword && (
+      {typesPassword && u.enabled && (
         <>
           <Section title={t('users.password')}>
             <Stack>
