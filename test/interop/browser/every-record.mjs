@@ -83,7 +83,7 @@ async function createAPIs(mock, owner) {
 // createDrafts lets an API developer ask for a new API, and for a change of one that is in force.
 async function createDrafts(t, mock, author) {
   await create('/apis', { name: 'drafted', context: '/drafted', backend: `${mock}/drafted`, owner: author.id })
-  const send = sender(await signedIn(t, author))
+  const send = sender(await signedIn(t, author, { allowed: /status of 401/ })) // the walk revokes her tokens
   await send('PATCH', '/admin/v1/apis/drafted', { backend: `${mock}/moved` })
   await send('POST', '/admin/v1/apis', { name: 'unconfirmed', title: 'Parcels', context: '/unconfirmed', backend: `${mock}/parcels` })
 }
