@@ -150,6 +150,7 @@ for (const { name, go, shown, as } of pages.filter((p) => Boolean(p.named) === n
   for (const locale of ['en', 'de']) {
     test(`${name} in ${locale}`, async (t) => {
       const window = await visit(t, { locale, allowed: /status of 40[05]/, storageState: signedIn[as] })
+      await window.context().clearCookies({ name: /keyraft-form/ }) // or its form would repeat that of the last window
       await go(window)
       await window.locator('h1').waitFor()
       assert.equal(await window.locator('html').getAttribute('lang'), locale)
