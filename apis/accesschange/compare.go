@@ -18,12 +18,13 @@ import (
 
 // side is a tenant's state before or after the writes.
 type side struct {
-	v        *state.View
-	id       string
-	now      int64         // Unix seconds
-	tenant   *state.Tenant // nil if it does not exist
-	managers map[uint64]managerState
-	served   []*state.API // see listServed
+	v         *state.View
+	id        string
+	now       int64         // Unix seconds
+	tenant    *state.Tenant // nil if it does not exist
+	managers  map[uint64]managerState
+	served    []*state.API       // see listServed
+	mountings map[bool]*mounting // by isSandbox
 
 	listReviewedTenants func() ([]string, error) // whose API keys are being brought up to date
 }
@@ -37,7 +38,7 @@ const (
 )
 
 func newSide(v *state.View, tenant string, now int64) *side {
-	s := &side{v: v, id: tenant, now: now, managers: map[uint64]managerState{0: accepted}}
+	s := &side{v: v, id: tenant, now: now, managers: map[uint64]managerState{0: accepted}, mountings: map[bool]*mounting{}}
 	s.tenant = v.Tenant(tenant)
 	s.listReviewedTenants = sync.OnceValues(func() ([]string, error) { return v.APIKeyReviews(math.MaxInt32) })
 	for _, m := range v.KeyManagers(tenant) {

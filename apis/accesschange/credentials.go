@@ -3,6 +3,7 @@ package accesschange
 import (
 	"errors"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -28,7 +29,7 @@ func (x *comparison) noteTokenHolder(pair *apiPair, holder string, c caller) {
 }
 
 // confirmEndedTokens adds the clients that stay in use, but whose access tokens end.
-func (x *comparison) confirmEndedTokens(written []subject) {
+func (x *comparison) confirmEndedTokens(written []subject) error {
 	ids := slices.Collect(maps.Keys(x.tokenHolders))
 	var scopes []string // a client may have one that no API names
 	for _, s := range written {
@@ -37,12 +38,12 @@ func (x *comparison) confirmEndedTokens(written []subject) {
 			scopes = append(scopes, s.scope)
 		}
 	}
-	if scopes != nil {
-		x.before.v.EachClient(x.tenant, func(c *state.Client) {
-			if slices.ContainsFunc(c.GetScopes(), func(name string) bool { return slices.Contains(scopes, name) }) {
-				ids = append(ids, c.GetId())
-			}
-		})
+	for _, scope := range scopes {
+		naming, err := x.before.v.Rules(x.tenant).ClientsWithScope(scope, math.MaxInt)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, naming...)
 	}
 
 	for _, id := range state.SortedIDs(ids) {
@@ -59,6 +60,7 @@ func (x *comparison) confirmEndedTokens(written []subject) {
 		}
 		x.confirm(Confirmation{Reason: tokensEnd, Kind: state.BinClient, Name: id})
 	}
+	return nil
 }
 
 // confirmEndedScope adds a scope that includes fewer others than it did, which ends all tokens that have it.

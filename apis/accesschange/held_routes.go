@@ -119,7 +119,10 @@ func listHeldBack(keeper, instead *state.API, served []*state.API) (names []stri
 
 // isHeldBack is listHeldBack for the requests of one key type, and for one API among those that are served.
 func isHeldBack(api, keeper, instead *state.API, served []*state.API, isSandbox bool) bool {
-	overlaps := listOverlaps(api, keeper)
+	if keeper.GetUnconfirmed() { // no gateway has it
+		return false
+	}
+	overlaps := listOverlaps(mountOf(api, false), mountOf(keeper, false))
 	if len(overlaps) == 1 && api.ExpandedContext() != keeper.ExpandedContext() {
 		return false
 	}
@@ -140,7 +143,7 @@ func isHeldBack(api, keeper, instead *state.API, served []*state.API, isSandbox 
 	target := mountOf(api, isSandbox)
 	for _, host := range slices.Concat(api.Hosts(), keeper.Hosts(), []string{otherHost}) {
 		opens := func(below string) bool {
-			return leadsTo(target, without, host, below) && !leadsTo(target, with, host, below)
+			return leadsTo(target, match.NewRoutes(without), host, below) && !leadsTo(target, match.NewRoutes(with), host, below)
 		}
 		if slices.ContainsFunc(overlaps, opens) {
 			return true

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -17,29 +15,38 @@ func (s *side) canTake(h *state.Hop) bool {
 	return from.HasScope(h.GetFrom()) && to.HasScope(h.GetTo()) && !from.GetDormant() && !to.GetDormant()
 }
 
-// mayEndHops spares most writes a look at all clients.
-func (x *comparison) mayEndHops(s subject) bool {
-	if s.api == "" || s.holder != "" {
-		return s.scope != "" && x.before.v.Scope(x.tenant, s.scope) != nil || s.manager != ""
+// listHopsConcerned returns the IDs of the clients with a hop that the write of a record may end.
+func (x *comparison) listHopsConcerned(s subject) ([]string, error) {
+	rules := x.before.v.Rules(x.tenant)
+	switch {
+	case s.api != "" && s.holder == "":
+		return rules.LookUp(state.ClientsByHopAPI, s.api)
+	case s.scope != "":
+		return rules.LookUp(state.ClientsByHopScope, s.scope)
+	case s.manager == "":
+		return nil, nil
 	}
-	old, next, err := x.readBoth(s.api)
-	hasSameScopes := proto.Equal(x.before.v.ScopesOfAPI(x.tenant, s.api), x.after.v.ScopesOfAPI(x.tenant, s.api))
-	return err != nil || old != nil && (next == nil || next.GetDeleting() || !hasSameScopes)
+
+	var apis []string
+	if err := x.eachAPI(func(api *state.API) { apis = append(apis, api.GetName()) }); err != nil {
+		return nil, err
+	}
+	return rules.LookUp(state.ClientsByHopAPI, apis...)
 }
 
 // confirmEndedHops adds the clients whose hops go, or stop working, by the write of another record.
-func (x *comparison) confirmEndedHops(written []subject) {
-	if !slices.ContainsFunc(written, x.mayEndHops) {
-		return
+func (x *comparison) confirmEndedHops(written []subject) error {
+	var ids []string
+	for _, s := range written {
+		more, err := x.listHopsConcerned(s)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, more...)
 	}
 
-	var clients []*state.Client
-	x.before.v.EachClient(x.tenant, func(c *state.Client) {
-		if len(c.HopsInForce()) > 0 {
-			clients = append(clients, c)
-		}
-	})
-	for _, old := range clients {
+	for _, id := range state.SortedIDs(ids) {
+		old := x.before.v.Client(x.tenant, id)
 		next := x.after.v.Client(x.tenant, old.GetId())
 		isWritten := slices.Contains(written, subject{tenant: x.tenant, client: old.GetId()})
 		var ended []string
@@ -59,6 +66,7 @@ func (x *comparison) confirmEndedHops(written []subject) {
 		}
 		x.confirm(c)
 	}
+	return nil
 }
 
 // addHops adds a row for each client that has a hop to the API.
@@ -68,10 +76,14 @@ func (r *Roster) addHops() error {
 		return nil
 	}
 
+	ids, err := v.Rules(r.tenant).LookUp(state.ClientsByHopAPI, api.GetName())
+	if err != nil {
+		return err
+	}
 	var rows []Access
-	v.EachClient(r.tenant, func(c *state.Client) {
-		row := Access{ClientID: c.GetId()}
-		for _, h := range c.HopsInForce() {
+	for _, id := range ids {
+		row := Access{ClientID: id}
+		for _, h := range v.Client(r.tenant, id).HopsInForce() {
 			if h.GetToApi() == api.GetName() && r.after.canTake(h) {
 				row.UserScopes = append(row.UserScopes, h.GetTo())
 			}
@@ -79,7 +91,7 @@ func (r *Roster) addHops() error {
 		if row.UserScopes != nil {
 			rows = append(rows, row)
 		}
-	})
+	}
 
 	needsRole := func(scope string) bool { return !v.HasRoleForScope(r.tenant, nil, scope) }
 	for _, found := range rows {

@@ -165,7 +165,7 @@ func findWiderBackend(old, next *state.API) (path string, widens bool) {
 	if !sharesServer(old, next) {
 		return "", false
 	}
-	from, to := listBackendPaths(old)[0], listBackendPaths(next)[0]
+	from, to := listBackendPaths(mountOf(old, false))[0], listBackendPaths(mountOf(next, false))[0]
 	return to, from != to && match.IsBelow(from, to)
 }
 

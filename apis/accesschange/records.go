@@ -36,8 +36,9 @@ func (x *comparison) confirmRecords(written []subject) error {
 		}
 	}
 
-	x.confirmEndedTokens(written)
-	x.confirmEndedHops(written)
+	if err := errors.Join(x.confirmEndedTokens(written), x.confirmEndedHops(written)); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(written, func(s subject) bool { return s.issuer != "" || s.manager != "" }) {
 		x.confirmIssuers()
 	}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/match"
@@ -27,41 +28,68 @@ func (x *comparison) askAboutRoute(old, next *state.API) error {
 		return nil
 	}
 
-	before, err := x.before.listServed()
-	if err != nil {
-		return err
-	}
-	after, err := x.after.listServed()
-	if err != nil {
-		return err
-	}
-
 	for _, isSandbox := range []bool{false, true} {
-		x.noteTakeovers(next, mountAll(before, isSandbox), mountAll(after, isSandbox), isSandbox)
+		before, err := x.before.mountAll(isSandbox)
+		if err != nil {
+			return err
+		}
+		after, err := x.after.mountAll(isSandbox)
+		if err != nil {
+			return err
+		}
+		x.noteTakeovers(next, before, after, isSandbox)
 	}
 	return x.ctx.Err()
 }
 
+// mounting is what a proxy has for one key type.
+type mounting struct {
+	all       []match.Mount // in the order of side.served
+	contextOf map[string]string
+	routes    func() *match.Routes
+}
+
+func (s *side) mountAll(isSandbox bool) (*mounting, error) {
+	if m := s.mountings[isSandbox]; m != nil {
+		return m, nil
+	}
+	served, err := s.listServed()
+	if err != nil {
+		return nil, err
+	}
+
+	m := &mounting{contextOf: map[string]string{}}
+	for _, api := range served {
+		mount := mountOf(api, isSandbox)
+		m.all = append(m.all, mount)
+		m.contextOf[api.GetName()] = mount.API.Context
+	}
+	m.routes = sync.OnceValue(func() *match.Routes { return match.NewRoutes(m.all) })
+	s.mountings[isSandbox] = m
+	return m, nil
+}
+
+// routeRivals returns the routes of written, and of the APIs with the target's context.
+func (m *mounting) routeRivals(written *state.API, target match.Mount) *match.Routes {
+	return match.NewRoutes(slices.DeleteFunc(slices.Clone(m.all), func(other match.Mount) bool {
+		return other.API.Name != written.GetName() && other.API.Context != target.API.Context
+	}))
+}
+
 // noteTakeovers tries the places at which written could get in the way of each API.
-func (x *comparison) noteTakeovers(written *state.API, before, after []match.Mount, isSandbox bool) {
+func (x *comparison) noteTakeovers(written *state.API, before, after *mounting, isSandbox bool) {
+	own := mountOf(written, isSandbox)
 	for i, api := range x.before.served {
-		context := api.ExpandedContext()
-		stays := func(m match.Mount) bool { return m.API.Name == api.GetName() && m.API.Context == context }
-		if !slices.ContainsFunc(after, stays) { // all its callers are listed anyway
+		target := before.all[i]
+		if context, stays := after.contextOf[api.GetName()]; !stays || context != target.API.Context { // all its callers are listed anyway
 			continue
 		}
 
 		hosts := slices.Concat(api.Hosts(), written.Hosts(), []string{otherHost})
-		var rivals []match.Mount
-		for _, m := range after {
-			if m.API.Name == written.GetName() || m.API.Context == context {
-				rivals = append(rivals, m)
-			}
-		}
-
-		for _, below := range listOverlaps(api, written) {
+		for _, below := range listOverlaps(target, own) {
 			lost := func(host string) bool {
-				return !leadsTo(before[i], rivals, host, below) && leadsTo(before[i], before, host, below)
+				hasEnded := !leadsTo(target, after.routes(), host, below) && leadsTo(target, before.routes(), host, below)
+				return hasEnded && !leadsTo(target, after.routeRivals(written, target), host, below) // or else it is another API's doing
 			}
 			if slices.ContainsFunc(hosts, lost) {
 				q := x.questionAbout(api.GetName())
@@ -96,9 +124,9 @@ func (x *comparison) nameToAdmin(api *state.API) string {
 	return api.GetName()
 }
 
-// leadsTo reports whether a proxy with these mounts gives a request for a path below the target's context to its API.
-func leadsTo(target match.Mount, mounts []match.Mount, host, below string) bool {
-	route, verdict := match.NewRoutes(mounts).Find(host, target.API.Context+cmp.Or(below, "/"))
+// leadsTo reports whether a proxy with these routes gives a request for a path below the target's context to its API.
+func leadsTo(target match.Mount, routes *match.Routes, host, below string) bool {
+	route, verdict := routes.Find(host, target.API.Context+cmp.Or(below, "/"))
 	return verdict == match.Allowed && route.API.Name == target.API.Name
 }
 
@@ -141,15 +169,8 @@ func mountOf(api *state.API, isSandbox bool) match.Mount {
 	return match.Mount{API: rules, Backend: own, Standby: other}
 }
 
-func mountAll(served []*state.API, isSandbox bool) (mounts []match.Mount) {
-	for _, api := range served {
-		mounts = append(mounts, mountOf(api, isSandbox))
-	}
-	return mounts
-}
-
 // listOverlaps returns "", and the paths of api at which the context of written lies, or one of its backends might.
-func listOverlaps(api, written *state.API) []string {
+func listOverlaps(api, written match.Mount) []string {
 	overlaps := []string{""}
 	add := func(inner, outer string) {
 		if match.IsBelow(inner, outer) && !slices.Contains(overlaps, inner[len(outer):]) {
@@ -157,9 +178,10 @@ func listOverlaps(api, written *state.API) []string {
 		}
 	}
 
-	add(written.ExpandedContext(), api.ExpandedContext())
+	add(written.API.Context, api.API.Context)
+	outers := listBackendPaths(api)
 	for _, inner := range listBackendPaths(written) {
-		for _, outer := range listBackendPaths(api) {
+		for _, outer := range outers {
 			add(inner, outer)
 		}
 	}
@@ -167,11 +189,10 @@ func listOverlaps(api, written *state.API) []string {
 }
 
 // listBackendPaths returns the paths below which the API's backends serve it.
-func listBackendPaths(api *state.API) (paths []string) {
-	mount := mountOf(api, false)
+func listBackendPaths(mount match.Mount) (paths []string) {
 	for _, backend := range []*url.URL{mount.Backend, mount.Standby} {
 		if backend != nil {
-			paths = append(paths, strings.TrimSuffix(cmp.Or(backend.EscapedPath(), api.ExpandedContext()), "/"))
+			paths = append(paths, strings.TrimSuffix(cmp.Or(backend.EscapedPath(), mount.API.Context), "/"))
 		}
 	}
 	return paths

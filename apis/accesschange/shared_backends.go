@@ -20,7 +20,7 @@ func (x *comparison) confirmSharedBackend(old, next *state.API) error {
 	}
 
 	for _, api := range served {
-		isShared := sharesServer(api, next) && listBackendPaths(api)[0] == listBackendPaths(next)[0]
+		isShared := sharesServer(api, next) && listBackendPaths(mountOf(api, false))[0] == listBackendPaths(mountOf(next, false))[0]
 		if api.GetName() == next.GetName() || !isShared || !admitsMore(next, api) {
 			continue
 		}

@@ -318,6 +318,11 @@ func (r Rules) IsScopeStillHeld(name string) (bool, error) {
 	return r.isIn(name, ClientsByScope, OtherClientsByScope, APIKeysByScope)
 }
 
+// LookUp returns the sorted IDs of the records that have one of the names.
+func (r Rules) LookUp(by Lookup, names ...string) ([]string, error) {
+	return lookUp(r.scan, r.tenant, by, math.MaxInt, names...)
+}
+
 // ClientsWithScope returns the sorted IDs of up to limit clients that name a scope.
 func (r Rules) ClientsWithScope(name string, limit int) ([]string, error) {
 	asking, errAsking := lookUp(r.scan, r.tenant, ClientsByScope, limit, name)
