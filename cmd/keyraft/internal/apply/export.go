@@ -188,7 +188,18 @@ func (e *Export) addKind(ctx context.Context, from *selection, k *kind) ([]*cand
 }
 
 func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
-	for _, c := range all {
+	documents := make([]*exportedOpenAPI, len(all))
+	err := runTogether(len(all), nil, func(i int) (err error) {
+		if all[i].kind.name == kindAPI && !all[i].isLeftOut() {
+			documents[i], err = e.cluster.readOpenAPI(ctx, all[i].target)
+		}
+		return err
+	}, nil)
+	if err != nil {
+		return err
+	}
+
+	for i, c := range all {
 		switch {
 		case c.reason != "":
 			e.Skipped[c.reason] = append(e.Skipped[c.reason], c.target.String())
@@ -223,10 +234,10 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 			}
 
 			e.addDocument(c.target, members)
-			if c.kind.name != kindAPI {
+			if documents[i] == nil {
 				continue
 			}
-			if err := e.addOpenAPI(ctx, c.target); err != nil {
+			if err := e.addOpenAPI(c.target, documents[i]); err != nil {
 				return err
 			}
 		}

@@ -210,22 +210,31 @@ func (c Change) describeOpenAPIChange() string {
 	return "change the OpenAPI document"
 }
 
-// addOpenAPI adds the document of the API that was exported last, if it has one. That is the catalogue's copy, which has none of the
-// original's backends and credentials.
-func (e *Export) addOpenAPI(ctx context.Context, t target) error {
+// exportedOpenAPI is the catalogue's copy of an API's document, which has none of the original's backends and credentials.
+type exportedOpenAPI struct {
+	Schemes object
+	text    []byte
+}
+
+// readOpenAPI returns nil if the API has no document that the caller may read.
+func (c *cluster) readOpenAPI(ctx context.Context, t target) (*exportedOpenAPI, error) {
 	at := t.kind.collectionPath(t.tenant) + "/" + encodeName(t.name)
-	var api struct {
-		OpenAPI *struct{ Schemes object }
+	var api struct{ OpenAPI *exportedOpenAPI }
+	if err := c.get(ctx, at, &api); err != nil || api.OpenAPI == nil {
+		return nil, ignoreStatus(err, http.StatusNotFound)
 	}
-	if err := e.cluster.get(ctx, at, &api); err != nil || api.OpenAPI == nil {
-		return ignoreStatus(err, http.StatusNotFound)
-	}
-	answer, err := e.cluster.call(ctx, Request{Method: http.MethodGet, Path: at + "/document"})
+	answer, err := c.call(ctx, Request{Method: http.MethodGet, Path: at + "/document"})
 	if err != nil {
-		return ignoreStatus(err, http.StatusForbidden, http.StatusNotFound)
+		return nil, ignoreStatus(err, http.StatusForbidden, http.StatusNotFound)
 	}
+	api.OpenAPI.text = answer.Body
+	return api.OpenAPI, nil
+}
+
+// addOpenAPI adds a document to the API that was exported last.
+func (e *Export) addOpenAPI(t target, from *exportedOpenAPI) error {
 	var text bytes.Buffer
-	if err := json.Indent(&text, answer.Body, "", "  "); err != nil {
+	if err := json.Indent(&text, from.text, "", "  "); err != nil {
 		return fmt.Errorf("read the document of %s: %w", t, err)
 	}
 
@@ -233,8 +242,8 @@ func (e *Export) addOpenAPI(ctx context.Context, t target) error {
 	doc.openAPI = text.String() + "\n"
 	doc.openAPIFile = "openapi/" + nameFile(t.name) + ".json"
 	member := object{"text": escapeVariables(doc.openAPI)}
-	if len(api.OpenAPI.Schemes) > 0 {
-		member["schemes"] = e.convertValue(api.OpenAPI.Schemes, nil)
+	if len(from.Schemes) > 0 {
+		member["schemes"] = e.convertValue(from.Schemes, nil)
 	}
 	doc.Spec[openAPIMember] = member
 	if doc.Spec["operations"] == nil { // or else it would get those of the document
