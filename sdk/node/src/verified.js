@@ -1,5 +1,6 @@
 /** @import { VerifiedToken } from '../index.js' */
 import { hash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 
 const GENERATION = 50_000
 
@@ -12,7 +13,7 @@ export class VerifiedTokens {
   #newer = new Set()
   /** @type {Set<string>} */
   #older = new Set()
-  /** @type {WeakMap<Function, number>} since one route may wrap jose's function to demand more */
+  /** @type {WeakMap<Function, number>} so that no function vouches for another */
   #verifiers = new WeakMap()
   #verifierCount = 0
 
@@ -29,7 +30,8 @@ export class VerifiedTokens {
     const isRecent = this.#newer.has(digest)
     const known = isRecent || this.#older.has(digest) ? readUnverified(token) : undefined
     const verified = known && Date.now() / 1000 < known.payload.exp ? known : await verify()
-    if (isRecent) return verified
+    // A wrapper around jose that changes the claims must see each call.
+    if (isRecent || verified !== known && !isDeepStrictEqual(verified.payload, readUnverified(token)?.payload)) return verified
 
     if (this.#newer.size >= GENERATION) [this.#newer, this.#older] = [new Set(), this.#newer]
     this.#newer.add(digest)

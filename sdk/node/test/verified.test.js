@@ -61,6 +61,13 @@ test('a known token counts for nothing under other terms, or with another signat
   await assert.rejects(verify({}, `${text}x`), { reason: 'invalid' })
 })
 
+test('claims that a wrapper has changed stay changed', async (t) => {
+  const { verify } = await startWithKnownToken(t)
+  const jwtVerify = async () => ({ ...signed, payload: { ...signed.payload, roles: [] } })
+  await verify({ jwtVerify })
+  assert.deepEqual((await verify({ jwtVerify })).payload.roles, [])
+})
+
 test('a flood of tokens pushes out only those that are not in use', async () => {
   const tokens = new VerifiedTokens()
   const verified = []

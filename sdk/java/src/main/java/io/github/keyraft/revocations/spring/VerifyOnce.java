@@ -9,6 +9,7 @@ import com.nimbusds.jwt.JWTClaimsSet;
 import com.nimbusds.jwt.JWTParser;
 import com.nimbusds.jwt.PlainJWT;
 import com.nimbusds.jwt.SignedJWT;
+import com.nimbusds.jwt.proc.DefaultJWTProcessor;
 import com.nimbusds.jwt.proc.JWTProcessor;
 import java.text.ParseException;
 import java.util.function.Supplier;
@@ -24,13 +25,14 @@ import reactor.core.publisher.Mono;
 
 /**
  * Makes a decoder skip Nimbus, and so the signature, for a token that has passed there before. The decoder's converter and validators
- * still see every call. A decoder of a class that we do not know stays as it is.
+ * still see every call. So does Nimbus's verifier of claims, except in a reactive decoder, which hides it. A decoder of a class that we
+ * do not know stays as it is.
  */
 final class VerifyOnce implements JWTProcessor<SecurityContext> {
     private final VerifiedTokens verified = new VerifiedTokens();
-    private final JWTProcessor<SecurityContext> nimbus;
+    private final DefaultJWTProcessor<SecurityContext> nimbus;
 
-    private VerifyOnce(JWTProcessor<SecurityContext> nimbus) {
+    private VerifyOnce(DefaultJWTProcessor<SecurityContext> nimbus) {
         this.nimbus = nimbus;
     }
 
@@ -39,7 +41,7 @@ final class VerifyOnce implements JWTProcessor<SecurityContext> {
             Fields.<Supplier<JwtDecoder>>replace(decoder, "delegate", supplier -> SingletonSupplier.of(() -> teach(supplier.get())));
         } else if (decoder instanceof NimbusJwtDecoder) {
             Fields.<JWTProcessor<SecurityContext>>replace(decoder, "jwtProcessor",
-                    processor -> processor instanceof VerifyOnce ? processor : new VerifyOnce(processor));
+                    processor -> processor instanceof DefaultJWTProcessor<SecurityContext> plain ? new VerifyOnce(plain) : processor);
         }
         return decoder;
     }
@@ -73,7 +75,13 @@ final class VerifyOnce implements JWTProcessor<SecurityContext> {
     @Override
     public JWTClaimsSet process(JWT jwt, SecurityContext context) throws BadJOSEException, JOSEException {
         var known = verified.recall(jwt);
-        return known.isPresent() ? known.get() : verified.remember(jwt, nimbus.process(jwt, context));
+        if (known.isEmpty()) {
+            return verified.remember(jwt, nimbus.process(jwt, context));
+        }
+        if (nimbus.getJWTClaimsSetVerifier() != null) {
+            nimbus.getJWTClaimsSetVerifier().verify(known.get(), context);
+        }
+        return known.get();
     }
 
     @Override

@@ -48,6 +48,7 @@ class VerifyOnceTest {
     @AutoClose final ScriptedNode node = new ScriptedNode();
     final AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
     final AtomicInteger keyRequests = new AtomicInteger();
+    final AtomicInteger claimChecks = new AtomicInteger();
     final JwtTimestampValidator times = new JwtTimestampValidator();
     JWK key;
     String token;
@@ -57,7 +58,8 @@ class VerifyOnceTest {
         key = new ECKeyGenerator(Curve.P_256).keyID("k1").algorithm(JWSAlgorithm.ES256).generate();
         token = Tokens.sign(key, Tokens.claims("known"));
 
-        var decoder = NimbusJwtDecoder.withJwkSource((_, _) -> getKeys()).jwsAlgorithm(SignatureAlgorithm.ES256).build();
+        var decoder = NimbusJwtDecoder.withJwkSource((_, _) -> getKeys()).jwsAlgorithm(SignatureAlgorithm.ES256)
+                .jwtProcessorCustomizer(nimbus -> nimbus.setJWTClaimsSetVerifier((_, _) -> claimChecks.incrementAndGet())).build();
         var reactive = NimbusReactiveJwtDecoder.withJwkSource(_ -> Flux.fromIterable(getKeys()))
                 .jwsAlgorithm(SignatureAlgorithm.ES256).build();
         decoder.setJwtValidator(new DelegatingOAuth2TokenValidator<>(times));
@@ -130,6 +132,12 @@ class VerifyOnceTest {
         String forged = token.substring(0, token.lastIndexOf('.')) + other.substring(other.lastIndexOf('.'));
         assertThrows(BadJwtException.class, () -> decode.apply(forged));
         assertThrows(BadJwtException.class, () -> decode.apply(forged));
+    }
+
+    @Test
+    void asksNimbusAboutTheClaimsOfAKnownToken() {
+        prepare(false).apply(token);
+        assertEquals(2, claimChecks.get());
     }
 
     @Test
