@@ -7,11 +7,10 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 from fastapi import FastAPI, Security
 from fastapi.testclient import TestClient
-from test_follower import CLAIMS, JWK, PAGE, REVOKED, nodes, sign  # noqa: F401 (nodes is a fixture)
-
 from keyraft import TokenRefusedError
 from keyraft._verified import VerifiedTokens, digest_of
 from keyraft.fastapi import FollowerMiddleware, require_token
+from test_follower import CLAIMS, JWK, PAGE, REVOKED, nodes, sign  # noqa: F401 (nodes is a fixture)
 
 TOKEN = sign(roles=["clerk"], scope="read")
 OTHER_JWK = JWK | jwt.algorithms.ECAlgorithm.to_jwk(ec.generate_private_key(ec.SECP256R1()).public_key(), as_dict=True)

@@ -12,6 +12,7 @@ import java.text.ParseException;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * Remembers which tokens have passed one decoder's Nimbus, by their SHA-256 hashes. When the newer of its two sets is full, the
@@ -22,14 +23,16 @@ final class VerifiedTokens {
 
     private record Digest(long first, long second, long third, long fourth) {}
 
-    private volatile Set<Digest> newer = ConcurrentHashMap.newKeySet();
-    private volatile Set<Digest> older = Set.of();
+    private record Generations(Set<Digest> newer, Set<Digest> older) {}
+
+    private final AtomicReference<Generations> known = new AtomicReference<>(new Generations(ConcurrentHashMap.newKeySet(), Set.of()));
 
     /** Returns the claims of a remembered token that has not expired. */
     Optional<JWTClaimsSet> recall(JWT jwt) {
         Digest digest = digestOf(jwt);
-        boolean isRecent = newer.contains(digest);
-        if (!isRecent && !older.contains(digest)) {
+        Generations now = known.get();
+        boolean isRecent = now.newer().contains(digest);
+        if (!isRecent && !now.older().contains(digest)) {
             return Optional.empty();
         }
         if (!isRecent) {
@@ -56,12 +59,9 @@ final class VerifiedTokens {
         }
     }
 
-    private synchronized void add(Digest digest) {
-        if (newer.size() >= GENERATION) {
-            older = newer;
-            newer = ConcurrentHashMap.newKeySet();
-        }
-        newer.add(digest);
+    private void add(Digest digest) {
+        known.updateAndGet(now -> now.newer().size() < GENERATION ? now : new Generations(ConcurrentHashMap.newKeySet(), now.newer()))
+                .newer().add(digest);
     }
 
     private static Digest digestOf(JWT jwt) {
