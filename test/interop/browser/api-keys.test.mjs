@@ -25,7 +25,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   const dialog = window.getByRole('dialog')
   const shown = async () => {
     const once = dialog.filter({ hasText: 'This value is shown only once.' })
-    await once.waitFor()
+    await once.locator('pre').nth(1).waitFor() // the request follows once its API is known
     const [key, curl] = await once.locator('pre').allInnerTexts()
     assert.match(key, /^krk1_[0-9A-Za-z]{49}$/)
     assert.ok(curl.includes(`ApiKey: ${key}`), curl)

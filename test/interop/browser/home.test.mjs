@@ -65,8 +65,8 @@ test('home pages show tasks', async (t) => {
 
   await t.test('a partner sees what is left, what was refused, and what ends', async () => {
     await pat.go('', 'Welcome')
-    for (const text of ['Your quota for orders is used up', 'The API shipping is deprecated', 'The API key checkout expires']) await task(pat, text).waitFor()
-    assert.equal(await pat.main.getByRole('listitem').count(), 3)
+    for (const text of ['Your quota for orders is used up', 'The API shipping is deprecated']) await task(pat, text).waitFor()
+    assert.equal(await pat.main.getByRole('listitem').count(), 2)
     for (const text of ['0 of 20', '360 of 500']) await pat.main.getByText(text, { exact: true }).waitFor()
     await pat.row('quota_exceeded').getByText('Web shop').waitFor()
     assert.doesNotMatch(await pat.main.innerText(), /model|First steps/i)
@@ -75,6 +75,12 @@ test('home pages show tasks', async (t) => {
     await task(pat, 'quota').getByRole('link').click()
     await heading(pat.window, 'Web shop')
     await pat.main.getByText('0 of 20').waitFor()
+
+    await pat.window.clock.setSystemTime(Date.now() + 7 * day * 1000) // the last quarter of the key's life
+    await pat.go('', 'Welcome')
+    await task(pat, 'The API key checkout expires').waitFor()
+    assert.equal(await task(pat, 'scanner').count(), 0)
+    await pat.window.clock.setSystemTime(Date.now())
   })
 
   await t.test('an administrator sees what waits, and the difference of a draft', async () => {

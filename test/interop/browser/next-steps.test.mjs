@@ -128,6 +128,31 @@ test("a new API key's request is for an API that admits it, and it needs no atte
   assert.equal(await bob.main.getByRole('heading', { name: /attention/ }).count(), 0)
 })
 
+test('a record that is in use names what uses it, and offers no deletion', async (t) => {
+  const author = await newUser({ roles: ['api-developer'] })
+  await admin('POST', '/plans', { name: 'bronze' })
+  await admin('POST', '/scopes', { name: 'maps:read', api: 'maps' })
+  await admin('POST', '/apis', { name: 'maps', owner: author.id, plans: ['bronze'], operations: [{ method: 'GET', path: '/*', scopes: ['maps:read'] }] })
+  const [ada, pia] = [await signedIn(t), await signedIn(t, author)]
+  const scope = ['/access/scopes/maps:read', 'maps:read', 'You can delete the scope once']
+  const pages = [[ada, '/plans/named/bronze', 'bronze', 'To delete the plan'], [ada, ...scope], [pia, ...scope]]
+  const deletion = (person) => person.main.getByRole('button', { name: 'Delete', exact: true })
+
+  for (const [person, page, title, hint] of pages) {
+    await person.go(page, title)
+    await person.main.getByText(hint).waitFor()
+    await person.main.locator('.facts > div').filter({ hasText: 'Used by' }).getByRole('link', { name: 'maps' }).waitFor()
+    assert.equal(await deletion(person).count(), 0)
+    await person.picture(`in-use-${title.replace(':', '-')}`)
+  }
+
+  await api('DELETE', '/apis/maps')
+  for (const [person, page, title] of pages) {
+    await person.go(page, title)
+    await deletion(person).waitFor()
+  }
+})
+
 test('an administrator', async (t) => {
   const ada = await signedIn(t, await newUser({ username: 'adam', roles: ['admin'] }), refusals)
 

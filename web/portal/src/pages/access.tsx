@@ -10,8 +10,8 @@ import { Dialog } from '../parts/dialog'
 import { useEdit } from '../parts/form'
 import { fewRows, Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { NoneYet, WriteButton } from '../parts/offer'
-import { Page, Section, type Back } from '../parts/parts'
+import { ForWriters, NoneYet, WriteButton } from '../parts/offer'
+import { Hint, Page, Section, type Back } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
 import { Delete, isLoaded, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
 import { findAudiences } from '../parts/references'
@@ -109,6 +109,9 @@ const BuiltIn = ({ role }: { role: string }) => {
   return builtInRoles.includes(role) && <Badge color="gray">{t('access.built_in')}</Badge>
 }
 
+const namesScope = (api: Schemas['API'] | undefined, scope: string) =>
+  [api?.scopes, api?.operations?.map((o) => [o.scopes, o.scope_sets])].flat(4).includes(scope)
+
 /** OneScope is a scope's page. An API developer can change only the scopes of her APIs. */
 const OneScope = ({ id }: { id: string }) => {
   const t = useText()
@@ -123,17 +126,23 @@ const OneScope = ({ id }: { id: string }) => {
     { path: { id: idOf(api!) } },
     { enabled: !admin && Boolean(api), retry: false },
   )
+  const usage = useGet(['uses of scope', id, 'usage'], '/admin/v1/scopes/{id}/usage', { path }, { enabled: admin, retry: false })
   if (!isLoaded(scope)) return <Unloaded query={scope} title={id} back={back} />
   const s = scope.data
   const mayChange = owns(ofAPI.data ?? {}) || ofAPI.isError // its API need not exist yet
   const uses = admin && <Uses of={['uses of scope', id]} ask={(signal) => call('get', '/admin/v1/scopes/{id}/usage', { path, signal })} />
+
+  // Clients that name a scope do not keep it. A developer cannot read its usage, so her API stands for that.
+  const isInUse = admin ? usage.data?.used_by.some((use) => use.kind !== 'client') : namesScope(ofAPI.data, s.name)
   return (
     <RecordPage
       title={s.name}
       intro={s.description}
       back={back}
       actions={
-        mayChange && (
+        mayChange &&
+        !usage.isLoading &&
+        !isInUse && (
           <Delete
             back={back}
             title={s.name}
@@ -149,6 +158,14 @@ const OneScope = ({ id }: { id: string }) => {
           />
         )
       }
+      notices={
+        mayChange &&
+        isInUse && (
+          <ForWriters>
+            <Hint>{t('access.scope_in_use')}</Hint>
+          </ForWriters>
+        )
+      }
       facts={[
         [t('access.api'), s.api ? <Ref of="apis" value={s.api} /> : t('access.shared')],
         [t('access.display'), s.display_name],
@@ -158,7 +175,7 @@ const OneScope = ({ id }: { id: string }) => {
         [t('rules.title'), s.claim_rules?.map((rule) => rule.claim).join(', ')],
         [t('rules.audiences'), s.audiences?.join(', ')],
         [t('access.assigned_only'), s.assigned_only && t('common.yes')],
-        [t('common.used_by'), uses],
+        [t('common.used_by'), uses || (isInUse && <Ref of="apis" value={s.api!} />)],
         [t('common.created'), moment(t, s.created_at)],
       ]}
       tabs={[

@@ -15,7 +15,7 @@ import { ForWriters, NoneYet, WriteButton } from '../parts/offer'
 import { Hint, Page, Section, Small, State, To, type Back } from '../parts/parts'
 import { Picker, ScopesPicker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
-import { Delete, RecordPage, Ref, RevokeThese, settingsTab, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, Ref, RevokeThese, settingsTab, Unloaded } from '../parts/record'
 import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { localTime, secondsOf } from '../parts/time'
@@ -250,7 +250,7 @@ const One = ({ id }: { id: string }) => {
   const tree = useGet(['agents', 'tree', id], '/admin/v1/agents/{id}/tree', { path: { id } }, { refetchInterval: 10_000 })
   const resume = useAct(() => call('post', '/admin/v1/agents/{id}/resume', { path: { id } }), lists, stop.forget)
   const agent = tree.data?.agents[0]
-  if (!tree.data || !agent) return <Unloaded query={tree} title={t('agents.title')} back={back} />
+  if (!isLoaded(tree) || !agent) return <Unloaded query={tree} title={t('agents.title')} back={back} />
   const { agents, tokens, all_nodes_answered } = tree.data
   const names = new Map(agents.map((a) => [a.id, a.name]))
   const owner = agent.owner_name ?? agent.owner

@@ -1,17 +1,18 @@
 import { NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, collect } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
 import { useEdit } from '../parts/form'
 import { Listing } from '../parts/listing'
 import { idOf } from '../parts/mapping'
-import { WriteButton } from '../parts/offer'
+import { ForWriters, WriteButton } from '../parts/offer'
 import { wholeOf } from '../parts/parse'
-import { Page, Section, To, type Back } from '../parts/parts'
+import { Hint, Page, Section, To, type Back } from '../parts/parts'
 import { describeLimits, limitKinds } from '../parts/plans'
-import { Delete, isLoaded, RecordPage, settingsTab, Unloaded } from '../parts/record'
+import { Delete, isLoaded, RecordPage, refs, settingsTab, Unloaded } from '../parts/record'
 import { Routes } from '../parts/routes'
 import { Form, Submit } from '../parts/submit'
 import { moment, useText } from '../text/text'
@@ -65,28 +66,55 @@ const New = () => {
   )
 }
 
+/** findOffering returns the names of the APIs that offer a plan. */
+const findOffering = async (plan: string, signal: AbortSignal) => {
+  const apis = await collect((cursor) => call('get', '/admin/v1/apis', { query: { cursor, limit: 1000 }, signal }))
+  return apis.filter((api) => api.plans?.includes(plan)).map((api) => api.name)
+}
+
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
   const plan = useGet(['plans', 'one', id], '/admin/v1/plans/{id}', { path })
+  const name = plan.data?.name
+  const offering = useQuery({
+    queryKey: ['apis', 'offering', name],
+    enabled: Boolean(name),
+    queryFn: ({ signal }) => findOffering(name!, signal),
+  })
   if (!isLoaded(plan)) return <Unloaded query={plan} title={id} back={back} />
   const p = plan.data
+  const isOffered = Boolean(offering.data?.length)
   return (
     <RecordPage
       title={p.name}
       intro={p.description}
       back={back}
       actions={
-        <Delete
-          back={back}
-          title={p.name}
-          text={t('plans.delete_help')}
-          changes={lists}
-          act={() => call('delete', '/admin/v1/plans/{id}', { path })}
-        />
+        !offering.isPending &&
+        !isOffered && (
+          <Delete
+            back={back}
+            title={p.name}
+            text={t('plans.delete_help')}
+            changes={lists}
+            act={() => call('delete', '/admin/v1/plans/{id}', { path })}
+          />
+        )
       }
       facts={[
         [t('plans.limits'), describeLimits(t, p)],
+        [
+          t('common.used_by'),
+          isOffered && (
+            <>
+              {refs('apis', offering.data)}
+              <ForWriters>
+                <Hint>{t('plans.in_use')}</Hint>
+              </ForWriters>
+            </>
+          ),
+        ],
         [t('common.created'), moment(t, p.created_at)],
       ]}
       tabs={[settingsTab(<Edit now={p} exists />)]}

@@ -105,8 +105,9 @@ export const useAct = <A = void, R = unknown>(
   return { ...mutation, mutateAsync: run, mutate, reset, button }
 }
 
-/** refetch loads the named queries again. */
+/** refetch loads the named queries again. A write may also change what other pages show, so these load anew when they next open. */
 export const refetch = async (client: QueryClient, names: readonly string[]) => {
+  if (names.length > 0) void client.invalidateQueries({ type: 'inactive', refetchType: 'none' })
   await Promise.all(names.map((name) => client.invalidateQueries({ queryKey: name === 'everything' ? undefined : [name] })))
   await new Promise((resume) => notifyManager.schedule(() => resume(undefined))) // pages learn of it a moment later
 }

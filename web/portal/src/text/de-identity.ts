@@ -108,8 +108,8 @@ export const identity = {
   'access.api_help_admin': 'Ihr Eigentümer verwaltet den Scope. Ohne Angabe ist er gemeinsam, und nur Administratoren verwalten ihn.',
   'access.assigned_only': 'Muss von einem Administrator oder bei der Genehmigung zugewiesen werden',
   'access.role_help': 'Benutzer bekommen Rollen auf ihrer eigenen Seite oder durch eine Gruppe.',
-  'access.delete_scope':
-    'Neue Tokens und API-Schlüssel bekommen diesen Scope nicht mehr. Solange eine API oder eine andere Regel ihn nennt, können Sie ihn nicht löschen.',
+  'access.delete_scope': 'Neue Tokens und API-Schlüssel bekommen diesen Scope nicht mehr.',
+  'access.scope_in_use': 'Sie können den Scope löschen, sobald keine API und keine andere Regel ihn mehr nennt.',
   'access.delete_role': 'Wer sie hat, verliert sie endgültig, samt den Scopes, die sie verlangen.',
   'access.delete_role_used': 'Trotzdem löschen; die Scopes bleiben gesperrt',
   'access.delete_group': 'Ihre Mitglieder verlassen sie endgültig und verlieren ihre Rollen.',
