@@ -77,6 +77,22 @@ test("an API's page leads a developer on from where she is", async (t) => {
   await ada.picture('next-apis')
 })
 
+test('an open API leads to the application that has a key for it', async (t) => {
+  await admin('POST', '/apis', { name: 'tides', title: 'Tides', context: '/tides', subscription: 'open', api_keys: true })
+  for (const [list, more] of [['keys', { grant_types: ['client_credentials'] }], ['api-keys']]) {
+    const user = await newUser({ roles: ['developer'] })
+    const { id } = await api('POST', '/applications', { name: 'Harbour', owner: user.id })
+    const bob = await signedIn(t, user)
+    await bob.go('/catalogue?api=tides', 'Tides')
+    await offers(bob, 'Get a key for this API')
+
+    await api('POST', `/applications/${id}/${list}`, { key_type: 'PRODUCTION', ...more })
+    await bob.go('/catalogue?api=tides', 'Tides')
+    await offers(bob, 'Use in another application', 'Open “Harbour”')
+  }
+  await api('DELETE', '/apis/tides')
+})
+
 test('a developer enables what she has undeleted, and is asked before a deleted application is purged', async (t) => {
   await admin('PATCH', '/tenants/default', { max_applications: 2 })
   t.after(() => admin('PATCH', '/tenants/default', { max_applications: null }))

@@ -1,8 +1,8 @@
 import { createTheme, MantineProvider, type CSSVariablesResolver } from '@mantine/core'
-import { QueryClient, QueryClientProvider } from '@tanstack/react-query'
+import { QueryClient, QueryClientProvider, replaceEqualDeep } from '@tanstack/react-query'
 import { setNonce } from 'get-nonce'
 import { createRoot } from 'react-dom/client'
-import { Problem, nonce, root } from './api/client'
+import { Problem, nonce, root, versionOf, withVersion } from './api/client'
 import { App } from './app'
 import { brandColours, brandTheme } from './parts/brand'
 import { loadUnlessHeld } from './parts/hold'
@@ -77,6 +77,7 @@ const client = new QueryClient({
       networkMode: 'always',
       refetchOnReconnect: true,
       persister: loadUnlessHeld,
+      structuralSharing: (shown, loaded) => withVersion(replaceEqualDeep(shown, loaded), versionOf(loaded)),
       staleTime: 5_000,
       // send has already repeated what a node itself has refused.
       retry: (times, error) =>

@@ -174,6 +174,18 @@ let writesUnderWay = 0
 /** isWriting reports whether a write may have happened of which the page has not heard yet. */
 export const isWriting = () => writesUnderWay > 0 || unsettled.size > 0
 
+const versions = new WeakMap<object, string>()
+const etagOf = (answer: Response) => answer.headers.get('ETag')?.replace(/^W\//, '') // a proxy that compresses makes it weak
+
+/** versionOf returns the ETag with which a record was loaded. As `match`, it keeps a deletion from hitting a later record of that name. */
+export const versionOf = (record: unknown) => versions.get(record as object)
+
+/** withVersion notes the version of a record, or of its copy. */
+export const withVersion = <T>(record: T, version?: string) => {
+  if (version && record instanceof Object) versions.set(record, version)
+  return record
+}
+
 /** call sends an API request. It throws a Problem on failure. */
 export const call = async <P extends keyof paths, M extends Method>(
   method: M,
@@ -201,7 +213,7 @@ export const call = async <P extends keyof paths, M extends Method>(
     if (o.seen && !reads) {
       const stored = await send(at)
       o.seen((await stored.json()) as never)
-      match = stored.headers.get('ETag')?.replace(/^W\//, '') // a proxy that compresses makes it weak
+      match = etagOf(stored)
     }
     return match ? { ...headers, 'If-Match': match } : headers
   }
@@ -221,7 +233,7 @@ export const call = async <P extends keyof paths, M extends Method>(
       const isJSON = answer.status !== 204 && answer.headers.get('Content-Type')?.includes('json')
       const body = isJSON ? await answer.json().catch(() => Promise.reject(noAnswer(reads))) : undefined
       if (!reads) unsettled.delete(request)
-      return body
+      return withVersion(body, etagOf(answer))
     } catch (e) {
       if (isUnknown(e)) unsettled.set(request, { headers, options })
       if (!(e instanceof Problem) || attempt > maxRetries) throw e

@@ -1,6 +1,6 @@
 import { Badge, Checkbox, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
@@ -147,7 +147,7 @@ const OneScope = ({ id }: { id: string }) => {
             back={back}
             title={s.name}
             changes={lists}
-            act={() => call('delete', '/admin/v1/scopes/{id}', { path })}
+            act={() => call('delete', '/admin/v1/scopes/{id}', { path, match: versionOf(s) })}
             text={
               <>
                 {t('access.delete_scope')}
@@ -211,7 +211,7 @@ const OneRole = ({ id }: { id: string }) => {
             force={t('access.delete_role_used')}
             holders={{ role: r.name }}
             changes={lists}
-            act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, query: { force } })}
+            act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, match: versionOf(r), query: { force } })}
           />
         )
       }
@@ -249,7 +249,7 @@ const OneGroup = ({ id }: { id: string }) => {
           holders={{ group: g.name }}
           text={`${t('access.delete_group')} ${t('access.tokens_end')}`}
           changes={lists}
-          act={(query) => call('delete', '/admin/v1/groups/{id}', { path, query })}
+          act={(query) => call('delete', '/admin/v1/groups/{id}', { path, match: versionOf(g), query })}
         />
       }
       facts={[

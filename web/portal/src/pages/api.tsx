@@ -1,6 +1,6 @@
 import { Button } from '@mantine/core'
 import { Link } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { APIUsage } from '../parts/calls-of-api'
@@ -82,7 +82,7 @@ export const OneAPI = ({ id }: { id: string }) => {
                 title={name}
                 word={name}
                 changes={['apis', 'subscriptions']}
-                act={() => call('delete', '/admin/v1/apis/{id}', { path })}
+                act={() => call('delete', '/admin/v1/apis/{id}', { path, match: versionOf(a) })}
                 text={
                   <>
                     {t('apis.delete_help')} {t('apis.delete_usage')}

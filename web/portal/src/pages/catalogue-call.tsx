@@ -15,7 +15,7 @@ import { examplesFor, quote } from '../parts/snippets'
 import { useText } from '../text/text'
 import { listApplications, listOwnSubscriptions } from './catalogue-subscribe'
 
-const mostApplications = 10
+export const mostApplications = 10
 
 /** findAdmitted returns the first of the user's applications that may call the API. An open API has no subscriptions. */
 const findAdmitted = async (api: EntryPage, admin: boolean, signal: AbortSignal) => {

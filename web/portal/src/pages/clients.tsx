@@ -2,7 +2,7 @@ import { NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } f
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { useLocation } from 'wouter'
-import { call, segmentOf } from '../api/client'
+import { call, segmentOf, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { useAct } from '../parts/act'
@@ -221,7 +221,7 @@ const One = ({ id }: { id: string }) => {
                 <AccessPreview of={['delete client', path]} ask={() => tryCall('delete', '/admin/v1/clients/{id}', { path })} />
               </>
             }
-            act={() => call('delete', '/admin/v1/clients/{id}', { path })}
+            act={() => call('delete', '/admin/v1/clients/{id}', { path, match: versionOf(c) })}
           />
         </>
       }

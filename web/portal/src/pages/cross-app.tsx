@@ -1,6 +1,6 @@
 import { Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -90,7 +90,7 @@ const One = ({ id }: { id: string }) => {
             {...warning}
             set={(enabled) => call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: { enabled } })}
           />
-          <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} />
+          <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path, match: versionOf(r) })} />
         </>
       }
       facts={[

@@ -1,6 +1,6 @@
 import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -60,7 +60,7 @@ export const OneProvider = ({ id }: { id: string }) => {
             text={t('providers.delete_help')}
             word={p.name}
             changes={lists}
-            act={() => call('delete', '/admin/v1/identity-providers/{id}', { path })}
+            act={() => call('delete', '/admin/v1/identity-providers/{id}', { path, match: versionOf(p) })}
           />
         </>
       }

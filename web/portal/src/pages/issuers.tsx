@@ -1,6 +1,6 @@
 import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -94,7 +94,7 @@ const One = ({ id }: { id: string }) => {
             title={i.name}
             text={t('issuers.delete_help')}
             changes={lists}
-            act={() => call('delete', '/admin/v1/trusted-issuers/{id}', { path })}
+            act={() => call('delete', '/admin/v1/trusted-issuers/{id}', { path, match: versionOf(i) })}
           />
         </>
       }

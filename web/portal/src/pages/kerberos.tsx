@@ -1,7 +1,7 @@
 import { Checkbox, FileInput, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -82,7 +82,12 @@ const One = ({ id }: { id: string }) => {
             {...warning}
             set={(enabled) => call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { enabled } })}
           />
-          <Delete back={back} {...warning} word={r.name} act={() => call('delete', '/admin/v1/kerberos-realms/{id}', { path })} />
+          <Delete
+            back={back}
+            {...warning}
+            word={r.name}
+            act={() => call('delete', '/admin/v1/kerberos-realms/{id}', { path, match: versionOf(r) })}
+          />
         </>
       }
       facts={[

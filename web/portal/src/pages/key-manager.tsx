@@ -1,7 +1,7 @@
 import { Alert, Badge, Button, Group, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
-import { call, root } from '../api/client'
+import { call, root, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
@@ -107,7 +107,7 @@ export const OneManager = ({ id }: { id: string }) => {
                 </>
               }
               changes={lists}
-              act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })}
+              act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, match: versionOf(m), query: { force } })}
             />
           )}
         </>

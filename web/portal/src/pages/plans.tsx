@@ -1,7 +1,7 @@
 import { NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link, useLocation } from 'wouter'
-import { call, collect } from '../api/client'
+import { call, collect, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -98,7 +98,7 @@ const One = ({ id }: { id: string }) => {
             title={p.name}
             text={t('plans.delete_help')}
             changes={lists}
-            act={() => call('delete', '/admin/v1/plans/{id}', { path })}
+            act={() => call('delete', '/admin/v1/plans/{id}', { path, match: versionOf(p) })}
           />
         )
       }

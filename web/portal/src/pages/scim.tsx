@@ -1,7 +1,7 @@
 import { Checkbox, Radio, Stack, Switch, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -96,7 +96,7 @@ const One = ({ id }: { id: string }) => {
             text={t('scim.delete_help')}
             holders={{ source: s.name }}
             changes={lists}
-            act={() => call('delete', '/admin/v1/scim-sources/{id}', { path })}
+            act={() => call('delete', '/admin/v1/scim-sources/{id}', { path, match: versionOf(s) })}
           />
         </>
       }

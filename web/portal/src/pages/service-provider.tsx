@@ -1,6 +1,6 @@
 import { Checkbox, NativeSelect, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
 import { useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -45,7 +45,7 @@ export const OneService = ({ id }: { id: string }) => {
             {...warning}
             set={(enabled) => call('patch', '/admin/v1/service-providers/{id}', { path, body: { enabled } })}
           />
-          <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} />
+          <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/service-providers/{id}', { path, match: versionOf(s) })} />
         </>
       }
       facts={[

@@ -2,7 +2,7 @@ import { Alert, Anchor, Button, ColorInput, Progress, SimpleGrid, Text, Textarea
 import { useMutation, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { useLocation } from 'wouter'
-import { call, Problem, root } from '../api/client'
+import { call, Problem, root, versionOf } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct, type Sure } from '../parts/act'
 import { AdminTokens } from '../parts/admin-tokens'
@@ -109,7 +109,8 @@ const One = ({ id }: { id: string }) => {
   })
   const resume = useAct(() => call('post', '/admin/v1/tenants/{id}/resume', { path: { id } }), lists)
   const remove = useMutation({
-    mutationFn: (query: Sure) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: { ...query, wait: 'gateways' } }),
+    mutationFn: (query: Sure) =>
+      call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: { ...query, wait: 'gateways' }, match: versionOf(tenant.data) }),
   })
   const receipt = remove.data && <Receipt of={remove.data} waiting={false} />
   const holds = remove.error instanceof Problem && (remove.error.members.holds as Record<string, number> | undefined)

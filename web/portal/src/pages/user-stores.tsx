@@ -1,7 +1,7 @@
 import { Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -102,7 +102,7 @@ const One = ({ id }: { id: string }) => {
             holders={{ store: s.name }}
             word={s.name}
             changes={lists}
-            act={() => call('delete', '/admin/v1/user-stores/{id}', { path })}
+            act={() => call('delete', '/admin/v1/user-stores/{id}', { path, match: versionOf(s) })}
           />
         </>
       }

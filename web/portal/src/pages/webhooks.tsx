@@ -1,7 +1,7 @@
 import { Alert, Badge, Group, NativeSelect, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { Link, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -123,7 +123,7 @@ const One = ({ id }: { id: string }) => {
             title={w.name}
             text={t('hooks.delete_help')}
             changes={lists}
-            act={() => call('delete', '/admin/v1/webhooks/{id}', { path })}
+            act={() => call('delete', '/admin/v1/webhooks/{id}', { path, match: versionOf(w) })}
           />
         </>
       }

@@ -37,10 +37,13 @@ const useOffered = (id: string, names: string[], key_type: KeyType) =>
     })),
   }).flatMap((found, i) => found.data?.items.filter((a) => a.name === names[i]) ?? [])
 
+export const listAPIKeys = async (id: string, signal: AbortSignal) =>
+  (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items
+
 export const useAPIKeys = (id: string) =>
   useQuery({
     queryKey: ['applications', id, 'api-keys'],
-    queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items,
+    queryFn: ({ signal }) => listAPIKeys(id, signal),
   })
 
 const TitledAPI = ({ name }: { name: string }) => <Ref of="catalogue" value={name} name={useTitle(name)} />
