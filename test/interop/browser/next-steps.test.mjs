@@ -149,7 +149,7 @@ test('a record that is in use names what uses it, and offers no deletion', async
   await admin('POST', '/plans', { name: 'bronze' })
   await admin('POST', '/scopes', { name: 'maps:read', api: 'maps' })
   await admin('POST', '/apis', { name: 'maps', owner: author.id, plans: ['bronze'], operations: [{ method: 'GET', path: '/*', scopes: ['maps:read'] }] })
-  const [ada, pia] = [await signedIn(t), await signedIn(t, author)]
+  const [ada, pia] = [await signedIn(t), await signedIn(t, author, { allowed: /status of 404/ })] // her scope outlives its API
   const scope = ['/access/scopes/maps:read', 'maps:read', 'You can delete the scope once']
   const pages = [[ada, '/plans/named/bronze', 'bronze', 'To delete the plan'], [ada, ...scope], [pia, ...scope]]
   const deletion = (person) => person.main.getByRole('button', { name: 'Delete', exact: true })

@@ -106,38 +106,6 @@ test('a yes counts only for the callers that its question has listed', async (t)
   assert.ok((await api('GET', '/apis/ships')).operations.every((o) => !o.closed))
 })
 
-test("a deletion spares a colleague's new record of the same name", async (t) => {
-  const ada = await operator(t)
-  const named = { name: 'twin' }
-  const kinds = [['/clients', '/clients', { client_id: 'twin' }], ['/apis', '/apis', named], ['/plans', '/plans/named', named], ['/groups', '/access/groups', named]]
-  const remove = async () => {
-    const word = ada.dialog.getByLabel(/^Type .* to confirm/)
-    if (await word.count()) await word.fill('twin')
-    await ada.button('Delete', ada.dialog)
-  }
-  const open = async () => {
-    await ada.button('Delete', ada.main)
-    await ada.dialog.getByRole('button', { name: 'Cancel' }).waitFor()
-  }
-
-  for (const [list, page, body] of kinds) {
-    await api('POST', list, body)
-    await ada.go(`${page}/twin`, 'twin')
-    await open()
-    await api('DELETE', `${list}/twin`)
-    await api('POST', list, body)
-    await remove()
-    await ada.dialog.getByText('Not done, because somebody else has changed this record').waitFor()
-    await api('GET', `${list}/twin`)
-
-    await ada.go(`${page}/twin`, 'twin')
-    await open()
-    await remove()
-    await ada.window.getByText('Deleted.').waitFor()
-    await assert.rejects(api('GET', `${list}/twin`))
-  }
-})
-
 test('an operation that a colleague has removed stays removed', async (t) => {
   const ada = await operator(t)
   await api('POST', '/apis', { name: 'menus', operations: [{ path: '/a' }, { path: '/b', public: true }] })
@@ -208,4 +176,36 @@ test('two entries of one client in the bin can be told apart', async (t) => {
   assert.equal(entries.length, 2)
   assert.equal(await ada.row('earlier entry').count(), 1)
   await ada.picture('overtaken-bin')
+})
+
+test("a deletion spares a colleague's new record of the same name", async (t) => {
+  const ada = await operator(t)
+  const named = { name: 'twin' }
+  const kinds = [['/clients', '/clients', { client_id: 'twin' }], ['/apis', '/apis', named], ['/plans', '/plans/named', named], ['/groups', '/access/groups', named]]
+  const remove = async () => {
+    const word = ada.dialog.getByLabel(/^Type .* to confirm/)
+    if (await word.count()) await word.fill('twin')
+    await ada.button('Delete', ada.dialog)
+  }
+  const open = async () => {
+    await ada.button('Delete', ada.main)
+    await ada.dialog.getByRole('button', { name: 'Cancel' }).waitFor()
+  }
+
+  for (const [list, page, body] of kinds) {
+    await api('POST', list, body)
+    await ada.go(`${page}/twin`, 'twin')
+    await open()
+    await api('DELETE', `${list}/twin`)
+    await api('POST', list, body)
+    await remove()
+    await ada.dialog.getByText('Not done, because somebody else has changed this record').waitFor()
+    await api('GET', `${list}/twin`)
+
+    await ada.go(`${page}/twin`, 'twin')
+    await open()
+    await remove()
+    await ada.window.getByText('Deleted.').waitFor()
+    await assert.rejects(api('GET', `${list}/twin`))
+  }
 })
