@@ -1,1 +1,1 @@
-import{Kr as e,fn as t,j as n}from"./index.js";var r=e(),i=e=>{let i=t();return r.jsx(n,{plain:!0,label:i(`secret.end_leaked`),text:i(`secret.end_leaked_help`),...e})};export{i as t};
+import{fn as e,j as t,qr as n}from"./index.js";var r=n(),i=n=>{let i=e();return r.jsx(t,{plain:!0,label:i(`secret.end_leaked`),text:i(`secret.end_leaked_help`),...n})};export{i as t};

@@ -1,1 +1,1 @@
-import{t}from"./decisions.js";import{Kr as e,dt as n,fn as r}from"./index.js";var i=e(),a=()=>{let e=r();return i.jsx(n,{title:e(`subs.title`),intro:e(`subs.intro`),children:i.jsx(t,{})})};export{a as default};
+import{t}from"./decisions.js";import{dt as e,fn as n,qr as r}from"./index.js";var i=r(),a=()=>{let r=n();return i.jsx(e,{title:r(`subs.title`),intro:r(`subs.intro`),children:i.jsx(t,{})})};export{a as default};
