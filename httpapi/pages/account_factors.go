@@ -66,7 +66,7 @@ func (x *pageRequest) renderAuthenticator(login authorize.CurrentLogin, e *ident
 // addAuthenticator handles POST /account/authenticator, which confirms TOTP enrolment with the first code.
 func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) error {
 	value := x.form.Get("enrolment")
-	mark, err := p.Factors.ConfirmTOTP(x.ctx, x.view, login.User, x.browserID(), value, x.form.Get("code"), hasOneFactor(login))
+	mark, err := x.confirmEnrolment(x.ctx, login.User, hasOneFactor(login))
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
 		x.noteRefusal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/grants/pending"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/repeats"
 )
 
 // approvalPage is the template data for approving a device or CIBA request. It includes the code or message
@@ -57,7 +58,7 @@ func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, login 
 		return err
 	}
 	if d == nil {
-		return errNotPending
+		return x.recallDecision(r)
 	}
 	m := x.newApprovalPage(r, login, flow)
 	m.Action = x.tenantPath(pending.DevicePath)
@@ -105,7 +106,25 @@ func (p *pages) handleDecision(x *pageRequest) error {
 	if !x.form.Has(stampField) { // not from a page, so there is no history to go back in
 		return x.renderDecided(allow)
 	}
+	if err := decisionNote.write(x, r.GetId(), &allow); err != nil {
+		return err
+	}
 	return x.redirectToPage(x.relativePath() + "?" + url.Values{"allowed": {strconv.FormatBool(allow)}, "ui_locales": {x.lang}}.Encode())
+}
+
+// decisionNote holds whether a browser has allowed the request that it has decided last.
+var decisionNote = note[*bool]{"keyraft-decision", repeats.Lifetime}
+
+// recallDecision confirms this browser's decision on r again, as after Back. It returns errNotPending if it knows of none.
+func (x *pageRequest) recallDecision(r *state.AuthorizationRequest) error {
+	isAllowed, err := decisionNote.read(x, r.GetId())
+	if err != nil {
+		return err
+	}
+	if isAllowed == nil {
+		return errNotPending
+	}
+	return x.renderDecided(*isAllowed)
 }
 
 func (x *pageRequest) renderDecided(isAllowed bool) error {

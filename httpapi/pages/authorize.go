@@ -212,6 +212,9 @@ func clientName(c *state.Client) string {
 // the flow.
 func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	if x.readCookie(flowCookie) == "" {
+		if x.readCookie(stampCookie) != "" { // the browser keeps cookies, so a logout has deleted that one
+			return nil, &authorize.Failure{Err: errLoginEnded}
+		}
 		return nil, &authorize.Failure{Err: oauth.InvalidRequest.With("this browser blocks cookies for this server, or the login was started in another browser; allow cookies and start again at the application").ShownAs("refusal.cookies")}
 	}
 
@@ -469,7 +472,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 		return errOtherPage
 	}
 	if x.form.Get("decision") != "allow" {
-		return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
+		return x.denyConsent(r, login)
 	}
 
 	login = login.SeenBy(x.view, r)
@@ -486,4 +489,21 @@ func (p *pages) handleConsent(x *pageRequest) error {
 		return err
 	}
 	return x.advanceFlow(r, login)
+}
+
+var errAllowedBefore = oauth.AccessDenied.With("the user has allowed this on another page; revoke the consent at the account page").
+	ShownAs("refusal.allowed_before")
+
+// denyConsent tells the client that the user has denied r. If she has allowed the same since its page was shown, it tells her instead.
+func (x *pageRequest) denyConsent(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
+	login = login.SeenBy(x.view, r)
+	if step, err := x.p.Engine.Next(x.view, r, login); err == nil && step == authorize.Done && authorize.WasShown(x.view, r, login) {
+		if consent, err := x.view.ValidConsent(x.tenant, login.User.GetId(), r.GetClientId()); err != nil {
+			return err
+		} else if consent != nil {
+			back := wayBack{x.tenantPath(AccountPath) + "#applications", "account.title"}
+			return x.renderPage(fasthttp.StatusBadRequest, "error", "", &errorPage{refusal: x.describeRefusal(errAllowedBefore), Back: back})
+		}
+	}
+	return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
 }

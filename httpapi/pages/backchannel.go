@@ -57,7 +57,7 @@ func (x *pageRequest) renderBackchannel(r *state.AuthorizationRequest, login aut
 		return err
 	}
 	if b == nil {
-		return errNotPending
+		return x.recallDecision(r)
 	}
 	return x.renderPage(fasthttp.StatusOK, "ask", "", x.backchannelPage(r, login, b, flow))
 }

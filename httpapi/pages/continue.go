@@ -57,6 +57,13 @@ func (x *pageRequest) redirectToNextStep(r *state.AuthorizationRequest) (bool, e
 		return false, nil
 	}
 
+	if len(r.GetAmr()) > 0 { // so that Back finds out whether she has finished the login since
+		seen, err := x.describeSession()
+		if err != nil {
+			return false, err
+		}
+		to += "&" + seenParam + "=" + seen
+	}
 	if x.unsaved != "" {
 		to += "&" + unsavedParam + "=" + x.unsaved
 	}
@@ -88,13 +95,16 @@ func (p *pages) handleContinue(x *pageRequest) error {
 }
 
 // resumeFlow shows the next page for the authorization request r. If a user has passed the first login factor
-// for r, that login continues, even if the browser already has a session.
+// for r, that login continues, even if the browser had a session before.
 func (x *pageRequest) resumeFlow(r *state.AuthorizationRequest) error {
 	first, err := x.p.Engine.FirstFactorUser(x.view, r)
 	if err != nil {
 		return err
 	}
 	if first != nil {
+		if err := x.joinOtherTab(r, first); err != nil {
+			return err
+		}
 		return x.showLoginStep(r, first, "")
 	}
 	login, err := x.currentSession()

@@ -177,17 +177,20 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partial
 	return x.loginOfSession(login), nil
 }
 
+// seenParam holds what describeSession returned when the second factor was asked for.
+const seenParam = "seen"
+
 // describeSession returns a text that changes whenever somebody signs in with this browser.
 func (x *pageRequest) describeSession() (string, error) {
 	login, err := x.currentSession()
 	return strconv.FormatUint(login.Session.GetGeneration(), 10), err
 }
 
-// joinOtherTab goes on with the browser's session, and returns errResponded, if the user has passed both factors in another tab since
-// this one has asked for the second. Her app still shows the code that she has used up there.
+// joinOtherTab goes on with the browser's session, and returns errResponded, if the user has passed both factors since this page has
+// asked for the second, in another tab or before she went back. Her app still shows the code that she has used up there.
 func (x *pageRequest) joinOtherTab(r *state.AuthorizationRequest, user *state.User) error {
 	now, err := x.describeSession()
-	if seen := x.form.Get("seen"); err != nil || seen == "" || seen == now {
+	if seen := x.form.Get(seenParam); err != nil || seen == "" || seen == now {
 		return err
 	}
 	s := x.login.Session
@@ -299,7 +302,7 @@ func (p *pages) setUp(x *pageRequest) error {
 			return x.renderFactor(r, login, passkeyErrorKey(err))
 		}
 	} else {
-		mark, err = p.Factors.ConfirmTOTP(x.asUserOf(login), x.view, user, x.browserID(), value, x.form.Get("code"), true)
+		mark, err = x.confirmEnrolment(x.asUserOf(login), user, true)
 	}
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):

@@ -1,9 +1,12 @@
 package pages
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -14,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // firstAnswer is the response to a form, with what it rests on.
@@ -21,13 +25,16 @@ type firstAnswer struct {
 	Status  int
 	Headers [][2]string // without the cookies of the stamp and the session
 	Body    []byte
+	Stamp   string // that the forms in Body have
+
+	IsRefusal bool
+	User      string // the ID of the user of Session
+	Basis     []byte // see digestBasis
 
 	Session    string // the ID of the session that the form has used or begun, or ""
 	SentCookie string // the session cookie of the request
 	NewCookie  string // that of the response, if it has one
 	SignedOut  bool   // the response has deleted the session cookie
-
-	Access []byte // see digestAccess
 
 	// For a response to an application.
 	Request    []byte // the state.AuthorizationRequest
@@ -54,15 +61,33 @@ func (x *pageRequest) encodeAnswer() []byte {
 	if a.Session == "" && !a.SignedOut {
 		a.Session = x.login.Session.GetId()
 	}
-	if x.endsAccess() && !a.SignedOut {
-		var err error
-		if a.Access, err = x.digestAccess(); err != nil {
-			return nil
-		}
+	a.Stamp = x.readCookie(stampCookie)
+	a.IsRefusal = refusals.NotesOf(x.ctx).Err != nil
+	if err := x.noteBasis(a); err != nil {
+		return nil
 	}
 
 	encoded, _ := json.Marshal(a) // nil after an error
 	return encoded
+}
+
+// noteBasis records what a rests on, once the form's own changes are made.
+func (x *pageRequest) noteBasis(a *firstAnswer) (err error) {
+	if a.SignedOut {
+		return nil
+	}
+	if err := x.renewView(); err != nil {
+		return err
+	}
+	if a.Session != "" {
+		s, err := x.view.Session(x.tenant, a.Session)
+		if err != nil {
+			return err
+		}
+		a.User = s.GetUser()
+	}
+	a.Basis, err = x.digestBasis(a.User)
+	return err
 }
 
 // noteFinish records the response to an application's request, in case a form has led to it.
@@ -81,45 +106,70 @@ func (x *pageRequest) endsAccess() bool {
 	return path == sessionsPath || path == consentsPath || path == agentsPath
 }
 
-// digestAccess returns a hash of what the account page lists as having access, or nil if nobody is signed in.
-func (x *pageRequest) digestAccess() ([]byte, error) {
-	if err := x.renewView(); err != nil {
-		return nil, err
-	}
-	login, err := x.currentSession()
-	if login.User == nil {
-		return nil, err
+// digestBasis returns a hash of the state on which an answer to the request's form rests: the standing of each account that the form
+// concerns, its consent to the form's client and, if the form ends access, all that has some. user is the ID of the session's, or "".
+func (x *pageRequest) digestBasis(user string) ([]byte, error) {
+	var basis []any
+	if name := x.form.Get("username"); name != "" {
+		standing, err := x.p.Users.StandingOfName(x.view, x.tenant, name)
+		if err != nil {
+			return nil, err
+		}
+		basis = append(basis, standing)
 	}
 
-	m := &accountPage{}
-	if err := x.listAccess(m, login); err != nil {
-		return nil, err
+	r := x.p.Engine.PeekFlow(x.view, x.tenant, x.form.Get("flow"))
+	client := truncateString(cmp.Or(r.GetClientId(), x.form.Get("client")), maxClientID)
+	for _, id := range slices.Compact([]string{user, r.GetUser()}) {
+		if id == "" {
+			continue
+		}
+		standing, err := x.p.Users.Standing(x.view, x.tenant, id)
+		if err != nil {
+			return nil, err
+		}
+		consent, err := x.view.ValidConsent(x.tenant, id, client)
+		if err != nil {
+			return nil, err
+		}
+		basis = append(basis, standing, consent.GetGeneration())
 	}
-	consent, err := x.view.Consent(x.tenant, login.User.GetId(), x.form.Get("client")) // it may be on a later page of its list
-	sum := sha256.Sum256(fmt.Appendf(nil, "%v %v", m, consent.GetGeneration()))
-	return sum[:], err
+
+	if x.endsAccess() {
+		access, err := x.describeAccess()
+		if err != nil {
+			return nil, err
+		}
+		basis = append(basis, access)
+	}
+	sum := sha256.Sum256(fmt.Appendln(nil, basis...))
+	return sum[:], nil
 }
 
-// isOutdated reports whether the first answer said that something had ended, and there is something to end again. The form must then
-// be carried out once more.
+// describeAccess returns what the account page lists as having access, or "" if nobody is signed in.
+func (x *pageRequest) describeAccess() (string, error) {
+	login, err := x.currentSession()
+	if login.User == nil {
+		return "", err
+	}
+	m := &accountPage{}
+	err = x.listAccess(m, login)
+	return fmt.Sprint(m), err
+}
+
+// isOutdated reports whether the state on which the first answer rests has changed. After a logout, that is a new session.
 func (x *pageRequest) isOutdated(first *firstAnswer) (bool, error) {
 	if first.SignedOut {
 		s, err := x.sessionToEnd()
 		return s != nil, err
 	}
-	if first.Access == nil {
-		return false, nil
-	}
-	now, err := x.digestAccess()
-	return string(now) != string(first.Access), err
+	now, err := x.digestBasis(first.User)
+	return !bytes.Equal(now, first.Basis), err
 }
 
 // restoreSession gives the browser the session cookie of the first answer, if that has not arrived. It returns errLoginEnded if the
 // answer's session has ended, or is not this browser's.
 func (x *pageRequest) restoreSession(first *firstAnswer) error {
-	if first.SignedOut {
-		x.deleteSessionCookie()
-	}
 	if first.Session == "" {
 		return nil
 	}
@@ -138,19 +188,20 @@ func (x *pageRequest) restoreSession(first *firstAnswer) error {
 		return errLoginEnded
 	}
 	x.setSessionCookie(identity.BrowserSession{Session: s.Session, Cookie: first.NewCookie, Remember: s.Remember})
+	x.Request.Header.SetCookie(x.cookieName(sessionCookie), first.NewCookie) // for later views in this request
 	x.login = s
 	x.loginView = x.view
 	return nil
 }
 
-// findSpentRequest returns the application's request that the first answer has finished, if its code is used or about to expire.
-// The application would redeem that code again, and so lose the tokens that it has (RFC 6749 §4.1.2).
-func (x *pageRequest) findSpentRequest(first *firstAnswer) (*state.AuthorizationRequest, error) {
+// findSpentRequest returns the application's request that the first answer has finished, if its code is outdated, used or about to
+// expire. The application would redeem a used code again, and so lose the tokens that it has (RFC 6749 §4.1.2).
+func (x *pageRequest) findSpentRequest(first *firstAnswer, isOutdated bool) (*state.AuthorizationRequest, error) {
 	if first.Request == nil {
 		return nil, nil
 	}
 	isUsed, err := grants.IsCodeUsed(x.view, x.tenant, first.Grant)
-	if err != nil || !isUsed && x.p.Now().Unix() < first.FinishedAt+grants.CodeLifetime-codeMargin {
+	if err != nil || !isOutdated && !isUsed && x.p.Now().Unix() < first.FinishedAt+grants.CodeLifetime-codeMargin {
 		return nil, err
 	}
 	r := &state.AuthorizationRequest{}

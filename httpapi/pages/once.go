@@ -1,9 +1,11 @@
 package pages
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -78,24 +80,56 @@ func (x *pageRequest) serveRepeat(kept []byte, serve func(*pageRequest) error) e
 	}
 	x.provedAt = x.view.Head()
 
-	if isOutdated, err := x.isOutdated(first); err != nil {
-		return err
-	} else if isOutdated {
-		return serve(x)
-	}
-	if err := x.restoreSession(first); err != nil {
+	if err := x.restoreSession(first); errors.Is(err, errLoginEnded) && first.User != "" && x.login.User.GetId() == first.User {
+		return x.skipForm() // she has a newer session
+	} else if err != nil {
 		return err
 	}
-	if r, err := x.findSpentRequest(first); err != nil {
+	isOutdated, err := x.isOutdated(first)
+	if err != nil {
 		return err
-	} else if r != nil {
-		return x.redirectOrResume(r)
 	}
+	r, err := x.findSpentRequest(first, isOutdated)
 
+	switch {
+	case err != nil:
+		return err
+	case r != nil:
+		return x.redirectOrResume(r)
+	case isOutdated && (first.IsRefusal || first.SignedOut || x.endsAccess()): // these can do no harm twice
+		return serve(x)
+	case isOutdated && x.isAccountForm():
+		return x.skipForm()
+	}
+	x.sendAgain(first) // the other forms lead to a page that reads the state itself
+	return nil
+}
+
+func (x *pageRequest) isAccountForm() bool { return strings.HasPrefix(x.relativePath(), AccountPath) }
+
+// skipForm leaves the request's form undone. Its login goes on from the present state, or else the account page says so.
+func (x *pageRequest) skipForm() error {
+	if !x.form.Has("flow") {
+		return x.redirectToPage(AccountPath + "?" + unsavedParam + "=" + unsavedExpired)
+	}
+	r, err := x.openFlow()
+	if err != nil {
+		return err
+	}
+	return x.redirectOrResume(r)
+}
+
+// sendAgain writes the first answer. Its forms get the new stamp, since what the user types into them is no repeat.
+func (x *pageRequest) sendAgain(first *firstAnswer) {
+	if first.SignedOut {
+		x.deleteSessionCookie()
+	}
 	x.SetStatusCode(first.Status)
 	for _, h := range first.Headers {
 		x.Response.Header.Add(h[0], h[1])
 	}
+	if first.Stamp != "" {
+		first.Body = bytes.ReplaceAll(first.Body, []byte(first.Stamp), []byte(x.readCookie(stampCookie)))
+	}
 	x.SetBody(first.Body)
-	return nil
 }

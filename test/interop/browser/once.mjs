@@ -74,7 +74,7 @@ test('every form of the templates is in the sweep', () => {
 describe('a double tap, a reload, Back and forward, and a stranger', together, () => {
   for (const form of forms) {
     test(form.name, async (t) => {
-      const { window, story } = await begin(t, form, form.id === 'decision' ? /status of 400/ : undefined) // Back finds a request that is decided
+      const { window, story } = await begin(t, form)
       const expectOnce = async (when) => {
         await says(window, form.done)
         await expectActs(window, form, story, 1, when)
