@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, quit, told } from './browser.mjs'
-import { api, operator } from './sweep.mjs'
+import { api, befall, operator } from './sweep.mjs'
 
 before(launch)
 after(quit)
@@ -72,6 +72,34 @@ test('requests', async (t) => {
     await ada.picture('overtaken-row')
     await ada.confirm('Cancel')
     await ada.row('App of maps').getByText('blocked', { exact: true }).waitFor()
+  })
+
+  await t.test('a dialog outlives a load of its list that the network has kept back', async () => {
+    const request = await ask('ferries', { state: 'active' })
+    await ada.go('/apis/ferries?tab=subscriptions', 'ferries')
+    await ada.manage('Block')
+    await befall(ada.window, (route) => route.abort(), async () => {
+      await ada.button('Block', ada.dialog)
+      await told(ada.window, 'may or may not have been done')
+    })
+
+    const [retry, failed] = [Promise.withResolvers(), new Set()]
+    const failOnce = (route) => {
+      const url = route.request().url()
+      if (failed.has(url)) return retry.promise.then(() => route.fallback())
+      failed.add(url)
+      return route.abort()
+    }
+    await ada.window.route(/\/subscriptions\?/, failOnce)
+    await Promise.all([ada.window.waitForEvent('requestfailed'), ada.confirm('Cancel')])
+    await ada.manage('Block')
+    await ada.dialog.waitFor()
+    await api('PATCH', request, { state: 'blocked' })
+    retry.resolve()
+    await ada.dialog.locator('.meanwhile ins', { hasText: 'blocked' }).waitFor()
+    await ada.confirm('Cancel')
+    await ada.row('App of ferries').getByText('blocked', { exact: true }).waitFor()
+    await ada.window.unrouteAll()
   })
 
   await t.test('the error of a button outlives its row', async () => {

@@ -9,6 +9,7 @@ import { isWriting, Problem } from '../api/client'
 export type News = { shown: unknown; now: unknown }
 
 const held = new Set<Query>()
+const overdue = new Set<Query>() // they had failed to load when the dialog opened
 const behind = new Set<Query>()
 const noted = new Map<Query, News>()
 let dialogs = 0
@@ -35,19 +36,26 @@ export const useHold = (isOpen: boolean) => {
     if (!isOpen) return
     if (++dialogs === 1) {
       for (const query of client.getQueryCache().findAll({ type: 'active' })) if (query.queryKey[0] !== 'session') held.add(query)
+      for (const query of held) if (query.state.fetchFailureCount > 0) overdue.add(query)
     }
     return () => {
       if (--dialogs > 0) return
       void client.invalidateQueries({ predicate: (query) => behind.has(query) }).catch(() => {})
-      for (const queries of [held, behind, noted]) queries.clear()
+      for (const queries of [held, overdue, behind, noted]) queries.clear()
       publish()
     }
   }, [client, isOpen])
 }
 
+/** isLateRetry reports whether a load began before the dialog opened, and was kept back by the network. */
+const isLateRetry = (query: Query) => overdue.has(query) && query.state.fetchFailureCount > 0
+
 /** isHeld is false for what the user has caused herself: a query that her write has outdated, or a further page of a list. */
 const isHeld = (query: Query) =>
-  held.has(query) && query.state.data !== undefined && !query.state.isInvalidated && !query.state.fetchMeta?.fetchMore
+  held.has(query) &&
+  query.state.data !== undefined &&
+  (!query.state.isInvalidated || isLateRetry(query)) &&
+  !query.state.fetchMeta?.fetchMore
 
 const note = (query: Query, now: unknown) => {
   behind.add(query)
