@@ -7,11 +7,12 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
 // nodes are the members that answer. n1 leads.
@@ -69,7 +70,7 @@ func TestARepeatWaitsForTheFirstRequest(t *testing.T) {
 		"its node dies": {func(*Turn) {}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			faketime.RunInProcess(t, func(t *testing.T) {
 				n := newNodes()
 				stamp := n["n2"].NewStamp()
 				_, turn := send(t, n["n1"], stamp, "cookie", "form")
@@ -105,7 +106,7 @@ func TestTheLeaderStandsInForAHolderThatIsDown(t *testing.T) {
 }
 
 func TestAnAnswerLastsFiveMinutes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	faketime.RunInProcess(t, func(t *testing.T) {
 		m := newNodes()["n1"]
 		stamp := m.NewStamp()
 		_, turn := send(t, m, stamp, "cookie", "form")

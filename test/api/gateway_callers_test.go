@@ -47,7 +47,7 @@ func TestACredentialThatNeverCalledLacksItsApplicationsLastUse(t *testing.T) {
 	uses := map[string]string{}
 	testwait.Until(t, "the call is reported", func() bool {
 		for _, row := range b.readAccessReport("ledger") {
-			uses[row.APIKey+row.ClientID] = string(row.LastUsedWithin)
+			uses[row.APIKey+row.ClientID] = row.LastUsedWithin
 		}
 		return uses[busy.Field("id")] == "hour"
 	})
