@@ -1040,9 +1040,7 @@ paths:
                 replaces: {type: string, description: 'The codes that the page was shown for. If the user has others, nothing happens'}
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        '303':
-          description: Redirect to the page that shows the codes to this browser for five minutes
-          headers: *location
+        '303': {$ref: '#/components/responses/ToAccountPage'}
         <<: *form-errors
   /account/remove:
     get:
@@ -1546,7 +1544,7 @@ components:
       description: This browser has just used the link, and is redirected to the page that says so
       headers: *location
     ToAccountPage:
-      description: Redirect to the account page
+      description: Redirect to the account page, or to one below it
       headers: *location
     ToNextStep:
       description: Redirect to the next step
