@@ -160,6 +160,7 @@ test('records', async (t) => {
     await window.getByRole('option', { name: 'api-developer' }).click()
     const saved = window.waitForRequest((r) => r.method() === 'PATCH' && isReal(r))
     await ada.button('Save')
+    await ada.confirm('Save anyway') // the first mapping ends the issuer's tokens
     assert.deepEqual((await saved).postDataJSON(), { role_mapping: [{ remote: 'builders', local: 'api-developer' }] })
   })
 
