@@ -238,7 +238,9 @@ func (w *isolationSuite) requestBodies(r httpapi.Route, real bool) []string {
 	return []string{`{"tenant":"globex"}`, form.Encode()}
 }
 
-var volatileValues = regexp.MustCompile(`"request_id":"[^"]*"|<p>Request [^<]*</p>|nonce(" content)?="[^"]*"|[A-Za-z0-9_-]{40,}`)
+var volatileValues = regexp.MustCompile(
+	`"request_id":"[^"]*"|<p>Request [^<]*</p>|nonce(" content)?="[^"]*"|name="once" value="[^"]*"|[A-Za-z0-9_-]{40,}`,
+)
 
 // sameResponse compares two responses, ignoring the given names and values that always differ.
 func sameResponse(a, b Response, names ...string) bool {
