@@ -112,7 +112,8 @@ func TestSecondFactorsOnThreeNodes(t *testing.T) {
 		copies[i] = w.newBrowser(n)
 		copies[i].Cookies = maps.Clone(one.Cookies)
 	}
-	won = countConcurrentLogins(copies, func(_ int, b *testbrowser.Browser) { b.SubmitTo(t, p, "/passkey", "answer", answer) })
+	// With the form's stamp, the copies would be one browser that repeats itself, and share the first answer.
+	won = countConcurrentLogins(copies, func(_ int, b *testbrowser.Browser) { b.SubmitTo(t, p, "/passkey", "answer", answer, "once", "") })
 	assert.Equal(t, 1, won, "one answer of a passkey signs in %d times at three nodes", won)
 
 	mine.SubmitTo(t, mine.Open(t, "/account"), "/account/sessions", "others", "yes")
