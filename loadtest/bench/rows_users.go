@@ -196,7 +196,7 @@ func (s *testbed) measureLife(ctx context.Context) (loadgen.Metrics, error) {
 	}, err
 }
 
-// measureSweep writes at a node while it deletes a second session and refresh token of every other user. The node has all
+// measureSweep writes at a node while it deletes a second session and refresh token of every other user. The node has two
 // cores, since on a single one the longest wait is that for a compaction's turns to end.
 func (s *testbed) measureSweep(ctx context.Context) (loadgen.Metrics, error) {
 	c, end, err := s.startCrowd(ctx, 1, crowd.Size{Users: s.o.userCount(), Expiring: s.o.userCount() / 2})
@@ -205,6 +205,11 @@ func (s *testbed) measureSweep(ctx context.Context) (loadgen.Metrics, error) {
 	}
 	defer end()
 	node := c.Cluster.Nodes[0]
+	if s.pinned { // it has inherited the load generator's core
+		if err := (&loadgen.Process{PID: node.Proc.PID()}).Pin(s.serverCore, s.ownCore); err != nil {
+			return nil, err
+		}
+	}
 
 	if err := errors.Join(awaitCrowd(ctx, c), sleepContext(ctx, time.Until(c.ExpireAt)-time.Second)); err != nil {
 		return nil, err
