@@ -59,7 +59,7 @@ func (n *Node) Kill() {
 
 func (n *Node) shutdownRaft() raft.Future {
 	if n.stopping == nil {
-		// hashicorp/raft v1.7.2 panics if it is shut down while the state machine installs a backup.
+		// hashicorp/raft v1.7 panics if it is shut down while the state machine installs a backup.
 		for n.backups.installingBackup.Load() && n.folder.latch.Err() == nil {
 			time.Sleep(10 * time.Millisecond)
 		}

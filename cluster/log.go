@@ -85,7 +85,7 @@ func (s sink) Accept(name string, level hclog.Level, msg string, args ...any) {
 			at = slog.LevelDebug
 		}
 		if err, ok := a.(error); ok && errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			at = slog.LevelDebug // no failure, though raft v1.7.2 logs it as one
+			at = slog.LevelDebug // no failure, though raft v1.7 logs it as one
 		}
 	}
 	s.to.Log(context.Background(), at, name+": "+msg, args...)

@@ -369,7 +369,7 @@ func (m *membership) makeVoter(ctx context.Context, s raft.Server) error {
 
 // awaitVoters waits until all reachable voters, except the named node, have caught up with the Raft log.
 //
-// Call it before adding a voter. In raft v1.7.2, a lagging node will not vote for a voter that it does not
+// Call it before adding a voter. In raft v1.7, a lagging node will not vote for a voter that it does not
 // know yet, so a leader failure could leave the cluster unable to elect a leader. Waiting makes this
 // unlikely, but not impossible.
 func (m *membership) awaitVoters(ctx context.Context, except string) error {

@@ -241,6 +241,6 @@ func (b *batcher) proposeAsLeader(c command.Command) error {
 	return results[0].Err()
 }
 
-// awaitFuture sends the result of a raft future to done. Raft v1.7.2 never completes futures that are still
+// awaitFuture sends the result of a raft future to done. Raft v1.7 never completes futures that are still
 // queued at shutdown. In that case the goroutine remains until the process exits.
 func awaitFuture(f raft.Future, done chan<- error) { done <- f.Error() }

@@ -15,7 +15,7 @@ import (
 )
 
 // TestAnUncommittedEntryAfterTheSnapshotIsReplaced starts a follower with a snapshot up to index 907, and a log
-// that holds only an uncommitted entry 908. hashicorp/raft v1.7.2 alone refuses the next leader's entries for
+// that holds only an uncommitted entry 908. hashicorp/raft v1.7 alone refuses the next leader's entries for
 // ever. The simulation found this with seed 210156.
 func TestAnUncommittedEntryAfterTheSnapshotIsReplaced(t *testing.T) {
 	t.Parallel()
@@ -57,7 +57,7 @@ func TestAnUncommittedEntryAfterTheSnapshotIsReplaced(t *testing.T) {
 	}
 }
 
-// TestAnOlderSnapshotDeletesNoEntry sends a follower a snapshot that ends within its log. hashicorp/raft v1.7.2 alone installs it, and
+// TestAnOlderSnapshotDeletesNoEntry sends a follower a snapshot that ends within its log. hashicorp/raft v1.7 alone installs it, and
 // with a monotonic log store deletes the entries that follow.
 func TestAnOlderSnapshotDeletesNoEntry(t *testing.T) {
 	t.Parallel()

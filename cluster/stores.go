@@ -27,7 +27,7 @@ type folder struct {
 	latch     *storage.Latch
 }
 
-// watchedLog halts the node when it hits a bug in raft v1.7.2. Installing a snapshot deletes the Raft log, but
+// watchedLog halts the node when it hits a bug in raft v1.7. Installing a snapshot deletes the Raft log, but
 // raft still caches the last log index. If that index is above the snapshot's, appends fail and the leader
 // resends the snapshot forever. Only a restart clears the cached index.
 type watchedLog struct {
@@ -49,7 +49,7 @@ func (w *watchedLog) StoreLogs(entries []*raft.Log) error {
 }
 
 // DeleteRange deletes the Raft log entries from low to high. It then halts the node if the range ends above a
-// snapshot just received from the leader. The node needs a restart in that case, because a bug in raft v1.7.2
+// snapshot just received from the leader. The node needs a restart in that case, because a bug in raft v1.7
 // makes all later appends fail (hashicorp/raft #697).
 func (w *watchedLog) DeleteRange(low, high uint64) error {
 	if err := w.LogStore.DeleteRange(low, high); err != nil {

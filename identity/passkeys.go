@@ -26,6 +26,9 @@ const (
 	maxPasskeyName   = 64       // bytes
 )
 
+// anyKeyOrder accepts the authenticators and password managers that do not sort the keys of their CBOR maps.
+var anyKeyOrder = protocol.WithResponsePolicy(protocol.ResponsePolicy{AllowNonCanonicalKeyOrder: true})
+
 // errPasskey is the single error for a rejected passkey. It does not reveal the cause.
 var errPasskey = oauth.InvalidGrant.With("the passkey was not accepted; try again, or sign in another way").ShownAs("refusal.passkey")
 
@@ -83,24 +86,29 @@ func (f *Factors) loadWebAuthnUser(v *state.View, user *state.User) (*webAuthnUs
 	return h, nil
 }
 
-// relyingParty returns the WebAuthn relying party for the host and origin of the tenant's issuer. It returns
-// nil if the host cannot use passkeys because it is an IP address.
+// relyingParty returns the WebAuthn relying party for the host and origin of the tenant's issuer. It returns nil if browsers offer
+// no passkeys there: at an IP address, or without TLS, except at localhost.
 func (f *Factors) relyingParty(v *state.View, tenant string) (*webauthn.WebAuthn, error) {
 	issuer, err := f.cfg.Issuer(v, tenant)
 	if err != nil {
 		return nil, err
 	}
 	u, err := url.Parse(oauth.Origin(issuer))
-	if err != nil || protocol.ValidateRPID(u.Hostname()) != nil {
+	if err != nil {
 		return nil, nil
 	}
-	return webauthn.New(&webauthn.Config{
+
+	party, err := webauthn.New(&webauthn.Config{
 		RPID: u.Hostname(), RPDisplayName: u.Hostname(), RPOrigins: []string{u.Scheme + "://" + u.Host},
 		AttestationPreference: protocol.PreferNoAttestation,
 		AuthenticatorSelection: protocol.AuthenticatorSelection{
 			ResidentKey: protocol.ResidentKeyRequirementPreferred, UserVerification: protocol.VerificationPreferred,
 		},
 	})
+	if err != nil { // only the origin can be wrong
+		return nil, nil
+	}
+	return party, nil
 }
 
 func registrationLabel(user *state.User) string {
@@ -147,7 +155,7 @@ func (f *Factors) BeginRegistration(v *state.View, user *state.User, browser str
 	if err != nil {
 		return nil, err
 	}
-	options, data, err := party.BeginRegistration(h, webauthn.WithExclusions(webauthn.Credentials(h.keys).CredentialDescriptors()))
+	options, data, err := party.BeginRegistration(h)
 	if err != nil {
 		return nil, fmt.Errorf("ask for a passkey: %w", err)
 	}
@@ -182,7 +190,7 @@ func (f *Factors) Register(
 	if party == nil || len(response) > maxCeremony {
 		return nil, errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
 	}
-	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response))
+	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response), anyKeyOrder)
 	if err != nil {
 		return nil, errPasskey.Because("the passkey's response is malformed")
 	}
@@ -302,7 +310,7 @@ func parseAssertion(party *webauthn.WebAuthn, response string) (*protocol.Parsed
 	if party == nil || len(response) > maxCeremony {
 		return nil, errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
 	}
-	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response))
+	parsed, err := protocol.ParseCredentialRequestResponseBytes([]byte(response), anyKeyOrder)
 	if err != nil {
 		return nil, errPasskey.Because("the passkey's response is malformed")
 	}

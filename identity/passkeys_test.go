@@ -230,21 +230,30 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 	assert.ErrorIs(t, f.Remove(t.Context(), f.user, bobs), command.NotFound, "removing another user's")
 }
 
-// TestIPAddressIssuerHasNoPasskeys checks that passkeys are unavailable if the issuer's host is an IP address. A
-// relying party must be a domain (WebAuthn L2 §5.1.2).
-func TestIPAddressIssuerHasNoPasskeys(t *testing.T) {
+// A relying party must be a domain (WebAuthn L2 §5.1.2), and its pages a secure context.
+func TestPasskeysAreOfferedOnlyWhereBrowsersHaveThem(t *testing.T) {
 	t.Parallel()
 	f := newFactorEnv(t)
-	f.issuer = "http://127.0.0.1:8080"
-	c, err := f.BeginLogin(f.view(), tenant, testBrowser)
-	assert.Nil(t, c)
-	assert.NoError(t, err)
-	c, err = f.BeginRegistration(f.view(), f.user, testBrowser)
-	assert.Nil(t, c)
-	assert.NoError(t, err)
-	f.issuer = "http://localhost:8080"
-	c, err = f.BeginLogin(f.view(), tenant, testBrowser)
-	require.NotNil(t, c)
+	for issuer, isOffered := range map[string]bool{
+		"http://127.0.0.1:8080": false, "https://[::1]": false, "http://id.example": false,
+		"http://localhost:8080": true, "https://ID.Example:443/t/acme": true, "https://login": true,
+	} {
+		f.issuer = issuer
+		login, err := f.BeginLogin(f.view(), tenant, testBrowser)
+		require.NoError(t, err, issuer)
+		registration, err := f.BeginRegistration(f.view(), f.user, testBrowser)
+		require.NoError(t, err, issuer)
+		assert.Equal(t, isOffered, login != nil, issuer)
+		assert.Equal(t, isOffered, registration != nil, issuer)
+	}
+}
+
+func TestAnAuthenticatorNeedNotSortItsKeys(t *testing.T) {
+	t.Parallel()
+	f := newFactorEnv(t)
+	a := &testfactor.Authenticator{Origin: origin}
+	f.mustRegisterPasskey(f.user, a, "", func(w *testfactor.Response) { w.Unsorted = true })
+	_, err := f.loginWithPasskey(a)
 	assert.NoError(t, err)
 }
 

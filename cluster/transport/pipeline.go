@@ -164,7 +164,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (raft.AppendFuture, erro
 	return p.inner.AppendEntries(req, new(raft.AppendEntriesResponse))
 }
 
-// passAnswers closes the pipeline after the first failure. Raft v1.7.2 reads no further answers then, and its
+// passAnswers closes the pipeline after the first failure. Raft v1.7 reads no further answers then, and its
 // sender would wait for room in the pipeline for the rest of the term.
 func (p *pipeline) passAnswers() {
 	defer func() { _ = p.Close() }()

@@ -80,7 +80,7 @@ func TestAFarFollowerGetsEntriesAndCommitsBeforeItsAnswersArrive(t *testing.T) {
 	}
 }
 
-// Raft v1.7.2's own pipeline deadlocks here.
+// Raft v1.7's own pipeline deadlocks here.
 func TestAFarFollowerCatchesUpAfterAFullPipelineBreaks(t *testing.T) {
 	t.Parallel()
 	leader, follower, breakLine := startUnansweringFollower(t)

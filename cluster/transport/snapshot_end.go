@@ -15,7 +15,7 @@ func (t *RaftTransport) Attach(r *raft.Raft) {
 // matchSnapshotEnd performs the consistency check of an append (Raft paper, §5.3 and §7) if the previous entry
 // is the last entry of this node's snapshot. It then clears the previous index, so that raft skips its own check.
 //
-// Raft v1.7.2 looks for that entry only in the log, unless the log is empty. A follower whose log begins with
+// Raft v1.7 looks for that entry only in the log, unless the log is empty. A follower whose log begins with
 // an uncommitted entry just after its snapshot would therefore refuse every append.
 func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
@@ -40,7 +40,7 @@ func endsSnapshot(r *raft.Raft, index, term uint64) bool {
 // answerNeedless returns the answer to a snapshot that need not be received. It refuses one from an earlier term, and accepts one whose
 // last entry this node has (Raft paper, figure 13, steps 1 and 6).
 //
-// Raft v1.7.2 would delete the later entries too, which this node has acknowledged. Its leader sends such a snapshot to a member that
+// Raft v1.7 would delete the later entries too, which this node has acknowledged. Its leader sends such a snapshot to a member that
 // was removed and has joined again, because it still retries the replication to the removed one.
 func (t *RaftTransport) answerNeedless(req *raft.InstallSnapshotRequest) (_ raft.RPCResponse, isNeedless bool) {
 	r := t.raft.Load()

@@ -89,7 +89,7 @@ var (
 	preVoteKey = []string{"raft", "rpc", "requestPreVote"}
 )
 
-// isInPreVote reports whether raft's handler of pre-votes is among the callers. Raft v1.7.2 reports them under the name of votes
+// isInPreVote reports whether raft's handler of pre-votes is among the callers. Raft v1.7 reports them under the name of votes
 // (hashicorp/raft #665), which would show elections that never took place.
 func isInPreVote() bool {
 	var callers [16]uintptr

@@ -230,11 +230,11 @@ func TestElectionsWorkWithoutDNS(t *testing.T) {
 	})
 }
 
-// skipIfRaceDetector skips a test that changes a member's address, if the race detector is on. In raft v1.7.2,
+// skipIfRaceDetector skips a test that changes a member's address, if the race detector is on. In raft v1.7,
 // updateLastAppended reads the peer's ID without its lock, while an address change writes the same ID again.
 func skipIfRaceDetector(t *testing.T) {
 	t.Helper()
 	if raceDetector {
-		t.Skip("raft v1.7.2 has a data race when a member's address changes; this test runs without -race")
+		t.Skip("raft v1.7 has a data race when a member's address changes; this test runs without -race")
 	}
 }

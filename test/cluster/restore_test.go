@@ -285,7 +285,7 @@ func TestRestoreThatLostItsMajorityFails(t *testing.T) {
 	})
 }
 
-// TestANodeStopsDuringARestore stops a node while its state machine installs a backup. hashicorp/raft v1.7.2
+// TestANodeStopsDuringARestore stops a node while its state machine installs a backup. hashicorp/raft v1.7
 // panics if it is shut down at that moment.
 func TestANodeStopsDuringARestore(t *testing.T) {
 	t.Parallel()

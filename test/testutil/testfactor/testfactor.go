@@ -36,6 +36,7 @@ type passkey struct {
 // Response holds the values of a WebAuthn response before signing. Tests modify it to forge a response.
 type Response struct {
 	DeviceBound bool // clears the flags for backups
+	Unsorted    bool // writes the members of the public key in another order than CTAP2's
 
 	Type, Challenge, Origin string
 	CrossOrigin             bool
@@ -111,12 +112,16 @@ func (a *Authenticator) Create(t testing.TB, options string, forge ...func(*Resp
 	a.keys = append(a.keys, k)
 
 	data := w.authData(0x40)
-	data = append(data, make([]byte, 16)...)                       // AAGUID
-	data = binary.BigEndian.AppendUint16(data, uint16(len(w.ID)))  // attested credential data
-	data = append(append(data, w.ID...), coseKey(t, k.private)...) // RFC 9053 §7.1.1
-	data = append(data, slices.Repeat([]byte{0x81}, w.Padding)...) // arrays in arrays
-	object := append([]byte("\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x59"), 0, 0)
-	binary.BigEndian.PutUint16(object[len(object)-2:], uint16(len(data)))
+	data = append(data, make([]byte, 16)...)                                   // AAGUID
+	data = binary.BigEndian.AppendUint16(data, uint16(len(w.ID)))              // attested credential data
+	data = append(append(data, w.ID...), coseKey(t, k.private, w.Unsorted)...) // RFC 9053 §7.1.1
+	data = append(data, slices.Repeat([]byte{0x81}, w.Padding)...)             // arrays in arrays
+	object := []byte("\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData")
+	if len(data) < 256 { // a length has its shortest form
+		object = append(object, 0x58, byte(len(data)))
+	} else {
+		object = binary.BigEndian.AppendUint16(append(object, 0x59), uint16(len(data)))
+	}
 	return w.toJSON(t, map[string]any{
 		"clientDataJSON": encode(w.clientData(t)), "attestationObject": encode(append(object, data...)), "transports": []string{"internal"},
 	})
@@ -200,10 +205,14 @@ func (w *Response) toJSON(t testing.TB, response map[string]any) string {
 	return string(data)
 }
 
-func coseKey(t testing.TB, k *ecdsa.PrivateKey) []byte {
+func coseKey(t testing.TB, k *ecdsa.PrivateKey, isUnsorted bool) []byte {
 	t.Helper()
 	point, err := k.PublicKey.Bytes()
 	require.NoError(t, err)
-	out := append([]byte("\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20"), point[1:33]...)
+	kind, algorithm := "\x01\x02", "\x03\x26"
+	if isUnsorted {
+		kind, algorithm = algorithm, kind
+	}
+	out := append([]byte("\xa5"+kind+algorithm+"\x20\x01\x21\x58\x20"), point[1:33]...)
 	return append(append(out, "\x22\x58\x20"...), point[33:]...)
 }
