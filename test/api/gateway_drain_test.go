@@ -42,6 +42,12 @@ func (f *mcpFixture) keepConnections(t *testing.T, token string) map[string]kept
 	return kept
 }
 
+// beginStopping returns when the gateway has noticed its signal.
+func (f *mcpFixture) beginStopping(t *testing.T) {
+	f.stop()
+	testwait.Until(t, "the end of readiness", func() bool { return f.at(t, "listen").Send("GET", "/readyz", nil).Status == 503 })
+}
+
 func TestAStoppingGatewayIsNotReadyAndRefusesNothing(t *testing.T) {
 	t.Parallel()
 	f := newMCPFixture(t, "shutdown-delay", "10m")
@@ -53,8 +59,8 @@ func TestAStoppingGatewayIsNotReadyAndRefusesNothing(t *testing.T) {
 	reader := "Bearer " + f.issue("orders:read", mcp)
 	stream := f.openStream(t, "/mcp", "Authorization", reader)
 
-	f.stop()
-	f.at(t, "listen").Await(503, "GET", "/readyz?allow=outage", nil)
+	f.beginStopping(t)
+	f.at(t, "listen").Expect(503, "GET", "/readyz?allow=outage", nil)
 	f.at(t, "listen").Expect(200, "GET", "/livez", nil)
 	for _, connections := range []map[string]keptConnection{idle, f.keepConnections(t, token)} {
 		for listener, c := range connections {
@@ -86,8 +92,7 @@ func TestACallThatBeginsInTheDelayMayOutlastIt(t *testing.T) {
 	t.Parallel()
 	f := newTLSFixture(t, "shutdown-delay", "10m")
 	token := f.issue("other:use", mcp+"/plain")
-	f.stop()
-	f.at(t, "listen").Await(503, "GET", "/readyz", nil)
+	f.beginStopping(t)
 	assert.Equal(t, "200", readStatus(t, f.sendFrames(t, "GET", "/plain/a", token, false)), "and no GOAWAY")
 
 	f.serve(t, func(http.ResponseWriter, *http.Request) {
