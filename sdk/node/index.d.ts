@@ -69,7 +69,7 @@ export class Follower {
 }
 
 export interface TokenOptions {
-  /** From jose 6. It is not called again for a token that it has accepted, so make checks of your own in a handler. */
+  /** From jose 6. It is not called again for a token that it has accepted. A wrapper around it is, at the price of a signature each time. */
   jwtVerify: (token: string, keys: any, options: any) => Promise<VerifiedToken>
   issuer: string
   /** The token's `aud` must contain one of these exactly. */

@@ -8,7 +8,7 @@ import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FormerTokens, mayBeFormer } from './former.js'
 import { KINDS, readClocks, State } from './state.js'
-import { VerifiedTokens } from './verified.js'
+import { isJose, VerifiedTokens } from './verified.js'
 
 const TOLERATED = { algorithms: ['ES256', 'EdDSA', 'PS256', 'RS256', 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87'], clockTolerance: 5 }
 const PATIENCE_MS = 5000
@@ -83,8 +83,8 @@ export class Follower {
   async verify(token, { jwtVerify, issuer, audience }) {
     if (!jwtVerify || !issuer || !audience) throw new TypeError("verify needs jose's jwtVerify, an issuer and an audience")
     const verifyWithJose = () => jwtVerify(token, this.keys(issuer), { issuer, audience, ...TOLERATED }).catch(toRefusal)
-    const verified = await this.verifyFormer(token, { issuer, audience }) ??
-      await this.#verified.verifyOnce(token, jwtVerify, [this.#state.issuersVersion, issuer, audience], verifyWithJose)
+    const verifyOnce = () => this.#verified.verifyOnce(token, [this.#state.issuersVersion, issuer, audience], verifyWithJose)
+    const verified = await this.verifyFormer(token, { issuer, audience }) ?? await (isJose(jwtVerify) ? verifyOnce() : verifyWithJose())
     this.check(verified)
     return verified
   }

@@ -1,6 +1,5 @@
 /** @import { VerifiedToken } from '../index.js' */
 import { hash } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 
 const GENERATION = 50_000
 
@@ -13,31 +12,37 @@ export class VerifiedTokens {
   #newer = new Set()
   /** @type {Set<string>} */
   #older = new Set()
-  /** @type {WeakMap<Function, number>} so that no function vouches for another */
-  #verifiers = new WeakMap()
-  #verifierCount = 0
 
   /**
    * Calls `verify`, unless it has accepted this token under the same terms and the token has not expired.
-   * @param {string} token @param {Function} jwtVerify @param {unknown[]} terms all else that the verification depends on
+   * @param {string} token @param {unknown[]} terms all else that the verification depends on
    * @param {() => Promise<VerifiedToken>} verify
    */
-  async verifyOnce(token, jwtVerify, terms, verify) {
-    const verifier = this.#verifiers.getOrInsertComputed(jwtVerify, () => this.#verifierCount++)
-    const digest = hash('sha256', JSON.stringify([verifier, terms]) + token, 'base64')
+  async verifyOnce(token, terms, verify) {
+    const digest = hash('sha256', JSON.stringify(terms) + token, 'base64')
 
     // Each request gets claims of its own, since its handler may change them.
     const isRecent = this.#newer.has(digest)
     const known = isRecent || this.#older.has(digest) ? readUnverified(token) : undefined
     const verified = known && Date.now() / 1000 < known.payload.exp ? known : await verify()
-    // A wrapper around jose that changes the claims must see each call.
-    if (isRecent || verified !== known && !isDeepStrictEqual(verified.payload, readUnverified(token)?.payload)) return verified
+    if (isRecent) return verified
 
     if (this.#newer.size >= GENERATION) [this.#newer, this.#older] = [new Set(), this.#newer]
     this.#newer.add(digest)
     return verified
   }
 }
+
+/** @type {WeakMap<Function, boolean>} */
+const judged = new WeakMap()
+
+/**
+ * Reports whether a function is jose's own jwtVerify. A wrapper may check a token's age or a list of its own, so it must see each call.
+ * The application brings its own copy of jose, perhaps in a bundle, so only the function's text can tell.
+ * @param {Function} jwtVerify
+ */
+export const isJose = (jwtVerify) =>
+  judged.getOrInsertComputed(jwtVerify, () => String(jwtVerify).includes('JWTs MUST NOT use unencoded payload'))
 
 const readPart = (/** @type {string} */ part) => JSON.parse(Buffer.from(part, 'base64url').toString())
 let lastHeader = { text: '', value: {} }

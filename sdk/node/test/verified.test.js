@@ -11,14 +11,17 @@ const text = encode(signed)
 /** Starts a follower that has seen the token once. The tests with real services use jose itself. */
 async function startWithKnownToken(t) {
   const nodes = await start(t)
-  const jwtVerify = t.mock.fn(async (given, _, { audience }) => {
+  let count = 0
+  const jwtVerify = async (given, _, { audience }) => {
+    count++
+    if (given.includes('..')) throw new Error('JWTs MUST NOT use unencoded payload')
     if (given !== text || audience !== 'orders') throw new Error('refused')
     if (Date.now() / 1000 >= signed.payload.exp) throw Object.assign(new Error('expired'), { code: 'ERR_JWT_EXPIRED' })
     return structuredClone(signed)
-  })
+  }
   const verify = (options, given = text) => nodes.follower.verify(given, { jwtVerify, issuer: 'sts', audience: 'orders', ...options })
   await verify()
-  return { ...nodes, verify, countVerifications: () => jwtVerify.mock.callCount() }
+  return { ...nodes, verify, countVerifications: () => count, jwtVerify }
 }
 
 test('a known token is not verified again, and its claims are the same for each request', async (t) => {
@@ -61,17 +64,19 @@ test('a known token counts for nothing under other terms, or with another signat
   await assert.rejects(verify({}, `${text}x`), { reason: 'invalid' })
 })
 
-test('claims that a wrapper has changed stay changed', async (t) => {
-  const { verify } = await startWithKnownToken(t)
-  const jwtVerify = async () => ({ ...signed, payload: { ...signed.payload, roles: [] } })
-  await verify({ jwtVerify })
-  assert.deepEqual((await verify({ jwtVerify })).payload.roles, [])
+test('a wrapper around jose sees each call', async (t) => {
+  const { verify, jwtVerify } = await startWithKnownToken(t)
+  let isBlocked = false
+  const wrapper = async (...args) => isBlocked ? Promise.reject(new Error('blocked')) : jwtVerify(...args)
+  await verify({ jwtVerify: wrapper })
+  isBlocked = true
+  await assert.rejects(verify({ jwtVerify: wrapper }), { reason: 'invalid' })
 })
 
 test('a flood of tokens pushes out only those that are not in use', async () => {
   const tokens = new VerifiedTokens()
   const verified = []
-  const use = (name) => tokens.verifyOnce(`${text}${name}`, encode, [], async () => (verified.push(name), signed))
+  const use = (name) => tokens.verifyOnce(`${text}${name}`, [], async () => (verified.push(name), signed))
   await use('idle')
   for (let i = 0; i < 100_000; i++) {
     await use(i)

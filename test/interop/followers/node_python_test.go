@@ -32,6 +32,13 @@ func TestNodeLibraryPassesItsTestsAndTypes(t *testing.T) {
 	npm.run(t, checkTypes+` "$SDK"/index.js "$SDK"/index.d.ts "$SDK"/src/*.js`)
 }
 
+func TestNodeLibraryRecognizesJose(t *testing.T) {
+	testsuite.Join(t, "libraries")
+	const script = `const { isJose } = await import(process.env.SDK + "/src/verified.js"), { jwtVerify } = await import("jose")
+		console.log(isJose(jwtVerify), isJose((...args) => jwtVerify(...args)))`
+	assert.Equal(t, "true false\n", npm.run(t, "node --input-type=module -e '"+script+"'"))
+}
+
 func TestNodeLibraryTypesFitTheFrameworks(t *testing.T) {
 	testsuite.Join(t, "followers")
 	npm.run(t, checkTypes+" --skipLibCheck service.mjs")

@@ -67,7 +67,7 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
         }
         if (bean instanceof ReactiveJwtDecoder decoder) {
             seesTokens = true;
-            return new Reactive().wrap(decoder);
+            return new Reactive().wrap(VerifyOnce.isBootsOwn(beans, name) ? VerifyOnce.Reactive.teach(decoder) : decoder);
         }
         if (bean instanceof SecurityFilterChain chain) {
             chain.getFilters().forEach(this::guardServletFilter);
@@ -119,7 +119,6 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
     /** A class of its own, because a servlet application may lack Reactor. */
     private final class Reactive {
         ReactiveJwtDecoder wrap(ReactiveJwtDecoder decoder) {
-            VerifyOnce.Reactive.teach(decoder);
             return token -> {
                 Follower follower = validator.get().follower();
                 var decoded = follower.mayBeFormer(token) ? FormerDecoder.Reactive.decode(follower, decoder, token) : decoder.decode(token);

@@ -13,6 +13,8 @@ import com.nimbusds.jwt.proc.DefaultJWTProcessor;
 import com.nimbusds.jwt.proc.JWTProcessor;
 import java.text.ParseException;
 import java.util.function.Supplier;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.security.oauth2.server.resource.autoconfigure.reactive.JwkSetUriReactiveJwtDecoderBuilderCustomizer;
 import org.springframework.core.convert.converter.Converter;
 import org.springframework.security.oauth2.jwt.JwtDecoder;
 import org.springframework.security.oauth2.jwt.NimbusJwtDecoder;
@@ -25,8 +27,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * Makes a decoder skip Nimbus, and so the signature, for a token that has passed there before. The decoder's converter and validators
- * still see every call. So does Nimbus's verifier of claims, except in a reactive decoder, which hides it. A decoder of a class that we
- * do not know stays as it is.
+ * still see every call. So does Nimbus's verifier of claims. A decoder of a class that we do not know stays as it is.
  */
 final class VerifyOnce implements JWTProcessor<SecurityContext> {
     private final VerifiedTokens verified = new VerifiedTokens();
@@ -44,6 +45,13 @@ final class VerifyOnce implements JWTProcessor<SecurityContext> {
                     processor -> processor instanceof DefaultJWTProcessor<SecurityContext> plain ? new VerifyOnce(plain) : processor);
         }
         return decoder;
+    }
+
+    /** Reports whether Spring Boot has built this bean, and nobody has customized it. A reactive decoder hides what it checks. */
+    static boolean isBootsOwn(ConfigurableListableBeanFactory beans, String name) {
+        String factory = beans.containsBeanDefinition(name) ? beans.getBeanDefinition(name).getFactoryBeanName() : null;
+        return factory != null && factory.startsWith("org.springframework.boot.")
+                && beans.getBeanNamesForType(JwkSetUriReactiveJwtDecoderBuilderCustomizer.class).length == 0;
     }
 
     /** A class of its own, because a servlet application may lack Reactor. */

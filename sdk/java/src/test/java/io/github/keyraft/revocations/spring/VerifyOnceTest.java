@@ -29,6 +29,9 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.security.oauth2.server.resource.autoconfigure.reactive.JwkSetUriReactiveJwtDecoderBuilderCustomizer;
+import org.springframework.boot.security.oauth2.server.resource.autoconfigure.reactive.ReactiveOAuth2ResourceServerAutoConfiguration;
+import org.springframework.boot.web.context.reactive.AnnotationConfigReactiveWebApplicationContext;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.core.env.MapPropertySource;
 import org.springframework.security.oauth2.core.DelegatingOAuth2TokenValidator;
@@ -65,12 +68,20 @@ class VerifyOnceTest {
         decoder.setJwtValidator(new DelegatingOAuth2TokenValidator<>(times));
         reactive.setJwtValidator(new DelegatingOAuth2TokenValidator<>(times));
         context.registerBean(JwtDecoder.class, () -> new SupplierJwtDecoder(() -> decoder));
-        context.registerBean(ReactiveJwtDecoder.class, () -> new SupplierReactiveJwtDecoder(() -> reactive));
+        context.registerBean(ReactiveJwtDecoder.class, () -> VerifyOnce.Reactive.teach(new SupplierReactiveJwtDecoder(() -> reactive)));
+        context.registerBean("own", ReactiveJwtDecoder.class, this::buildOwnReactiveDecoder, own -> own.setFallback(true));
 
         context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("test",
                 Map.of("keyraft.nodes[0]", node.url(), "keyraft.credential-file", node.credentialFile.toString())));
         context.register(KeyraftAutoConfiguration.class);
         context.refresh();
+    }
+
+    ReactiveJwtDecoder buildOwnReactiveDecoder() {
+        var own = NimbusReactiveJwtDecoder.withJwkSource(_ -> Flux.fromIterable(getKeys())).jwsAlgorithm(SignatureAlgorithm.ES256)
+                .jwtProcessorCustomizer(nimbus -> nimbus.setJWTClaimsSetVerifier((_, _) -> claimChecks.incrementAndGet())).build();
+        own.setJwtValidator(times);
+        return own;
     }
 
     @AfterEach
@@ -138,6 +149,30 @@ class VerifyOnceTest {
     void asksNimbusAboutTheClaimsOfAKnownToken() {
         prepare(false).apply(token);
         assertEquals(2, claimChecks.get());
+    }
+
+    @Test
+    void leavesTheApplicationsOwnReactiveDecoderAllItsChecks() {
+        var own = context.getBean("own", ReactiveJwtDecoder.class);
+        own.decode(token).block();
+        own.decode(token).block();
+        assertEquals(2, claimChecks.get());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void knowsTheReactiveDecoderOfSpringBoot(boolean isCustomized) {
+        try (var boot = new AnnotationConfigReactiveWebApplicationContext()) {
+            boot.getEnvironment().getPropertySources().addFirst(new MapPropertySource("test",
+                    Map.of("spring.security.oauth2.resourceserver.jwt.issuer-uri", node.url())));
+            boot.register(ReactiveOAuth2ResourceServerAutoConfiguration.class);
+            if (isCustomized) {
+                boot.registerBean(JwkSetUriReactiveJwtDecoderBuilderCustomizer.class, () -> _ -> {});
+            }
+            boot.refresh();
+            String name = boot.getBeanNamesForType(ReactiveJwtDecoder.class)[0];
+            assertEquals(!isCustomized, VerifyOnce.isBootsOwn(boot.getBeanFactory(), name));
+        }
     }
 
     @Test
