@@ -153,14 +153,9 @@ bin/golangci-lint:
 vulncheck: ## list the known vulnerabilities of dependencies that our code reaches; asks vuln.go.dev
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/... ./sdk/...
 
-# This target always runs, because go build detects whether it is up to date.
-.PHONY: bin/k6
-bin/k6:
-	cd tools/thirdparty && $(GO) build -o ../../bin/k6 go.k6.io/k6
-
 # The scripts to run, such as SCRIPTS="login spike". The default is all of them.
 SCRIPTS ?=
-loadtest: build bin/k6 ## run the k6 scripts briefly against three nodes; writes their reports into build/loadtest
+loadtest: build ## run the k6 scripts briefly against three nodes; writes their reports into build/loadtest (needs k6)
 	@$(GO) run ./loadtest/k6run $(SCRIPTS)
 
 # The guide pages to test, such as ONLY=nginx,caddy. The default is all of them.

@@ -1,5 +1,6 @@
 // Command k6run starts three local nodes and runs the k6 scripts of the folder loadtest against them: all of
-// them, or those named as arguments. `make loadtest` builds the programs and runs it from the repository's root.
+// them, or those named as arguments. `make loadtest` builds Keyraft and runs it from the repository's root.
+// k6 must be on the PATH.
 //
 // Each script runs briefly unless RATE, DURATION and similar variables are set. k6 writes an HTML report and a
 // JSON summary for each into build/loadtest. The exit code is 1 if a threshold, a check or a run fails.
@@ -11,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
@@ -37,17 +39,17 @@ var allScripts = []script{
 	{"soak", "DURATION=6s RATE=40 VUS=10 GATEWAYS=5 TOKENS=5"},
 }
 
-// runner knows where the programs and the scripts are, and where the results go.
+// runner knows where Keyraft and the scripts are, and where the results go.
 type runner struct {
-	keyraft, k6 string
-	scripts     string
-	results     string // emptied by each run
-	out         io.Writer
+	keyraft string
+	scripts string
+	results string // emptied by each run
+	out     io.Writer
 }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	r := runner{keyraft: "bin/keyraft", k6: "bin/k6", scripts: "loadtest", results: "build/loadtest", out: os.Stdout}
+	r := runner{keyraft: "bin/keyraft", scripts: "loadtest", results: "build/loadtest", out: os.Stdout}
 	err := r.run(ctx, os.Args[1:])
 	stop()
 	if err != nil {
@@ -63,6 +65,10 @@ func (r runner) run(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkK6(); err != nil {
+		return err
+	}
+
 	if err := os.RemoveAll(r.results); err != nil {
 		return err
 	}
@@ -75,6 +81,13 @@ func (r runner) run(ctx context.Context, names []string) error {
 	}
 	_, _ = fmt.Fprintf(r.out, "The reports are in %s.\n", r.results)
 	return os.RemoveAll(nodes.Dir)
+}
+
+func checkK6() error {
+	if _, err := exec.LookPath("k6"); err != nil {
+		return fmt.Errorf("install k6 and put it on the PATH, see https://grafana.com/docs/k6/latest/set-up/install-k6/: %w", err)
+	}
+	return nil
 }
 
 func chooseScripts(names []string) ([]script, error) {
@@ -145,7 +158,7 @@ func (r runner) runK6(ctx context.Context, s script, env ...string) error {
 	}
 
 	args := []string{"run", "--quiet", "--no-color", "--log-format", "raw", "--address", "", filepath.Join(r.scripts, s.name+".js")}
-	k6, err := proc.Start(proc.Spec{Bin: r.k6, Args: args, Env: env, Log: files + ".log"})
+	k6, err := proc.Start(proc.Spec{Bin: "k6", Args: args, Env: env, Log: files + ".log"})
 	if err != nil {
 		return err
 	}

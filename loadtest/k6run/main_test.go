@@ -36,8 +36,15 @@ func TestUnknownScriptIsRefused(t *testing.T) {
 	assert.DirExists(t, r.results, "the results of the last run")
 }
 
+func TestWithoutK6TheRunSaysWhatToInstall(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	r := runner{results: t.TempDir()}
+	assert.ErrorContains(t, r.run(t.Context(), nil), "install k6 and put it on the PATH")
+	assert.DirExists(t, r.results, "the results of the last run")
+}
+
 func TestFailedThresholdOrCheckFailsTheRun(t *testing.T) {
-	testsuite.Join(t, "bench")
+	testsuite.Join(t, "k6")
 	t.Run("a threshold, and the next script still runs", func(t *testing.T) {
 		r, output := newRunner(t)
 		t.Setenv("P95_MS", "0.000001")
@@ -65,12 +72,11 @@ func TestFailedThresholdOrCheckFailsTheRun(t *testing.T) {
 // newRunner returns a runner for very short runs, and its output. It skips the test if k6 is missing.
 func newRunner(t *testing.T) (runner, *bytes.Buffer) {
 	t.Helper()
-	const k6 = "../../bin/k6"
-	if _, err := os.Stat(k6); err != nil {
-		testsuite.Missing(t, "bin/k6 is not built: make bin/k6")
+	if err := checkK6(); err != nil {
+		testsuite.Missing(t, "%v", err)
 	}
 	output := &bytes.Buffer{}
-	return runner{keyraft: testsuite.Keyraft(t), k6: k6, scripts: "..", results: t.TempDir(), out: output}, output
+	return runner{keyraft: testsuite.Keyraft(t), scripts: "..", results: t.TempDir(), out: output}, output
 }
 
 // testEnv is one node and the real k6.
@@ -81,7 +87,7 @@ func (w *testEnv) node() *proc.Node { return w.nodes.Nodes[0] }
 // TestScripts runs the real scripts with k6 against a real node. The subtests set environment variables, so
 // they run sequentially. The last one stops the node.
 func TestScripts(t *testing.T) {
-	testsuite.Join(t, "bench")
+	testsuite.Join(t, "k6")
 	w := newTestEnv(t)
 	t.Run("a run measures and removes what it made", w.testFullRun)
 	t.Run("without a server or a credential it says why", w.testSetupErrors)

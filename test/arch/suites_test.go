@@ -69,7 +69,7 @@ func TestWorkflowsRunEverySuiteThatNeedsNoPerson(t *testing.T) {
 			delete(manual, suite)
 		}
 	}
-	assert.Equal(t, []string{"conformance", "hydra"}, slices.Sorted(maps.Keys(manual)))
+	assert.Equal(t, []string{"conformance", "hydra", "k6"}, slices.Sorted(maps.Keys(manual)))
 }
 
 // TestEveryJoinedTestIsRun keeps a test from leaving "make test" for a suite that would never find it.

@@ -52,6 +52,17 @@ func TestBrowserLoginPages(t *testing.T) {
 	browseOverHTTP(t, loginFiles)
 }
 
+// TestBrowserExampleForK6 runs the portal's examples again, with the one for k6 that TestBrowserPortal skips.
+func TestBrowserExampleForK6(t *testing.T) {
+	testsuite.Join(t, "k6")
+	if _, err := exec.LookPath("k6"); err != nil {
+		testsuite.Missing(t, "put k6 on the PATH; see loadtest/README.md")
+	}
+	requirePrograms(t, "node", chromium())
+	requireNodeModules(t, "browser")
+	runNode(t, "browser", append(start(t).env(), "KEYRAFT_BIN="+testsuite.Keyraft(t), "KEYRAFT_TEST_K6=1"), "examples.test.mjs")
+}
+
 // browseOverHTTP runs files of the browser suite with Chromium, over HTTP at an IP address.
 func browseOverHTTP(t *testing.T, files []string) {
 	t.Helper()

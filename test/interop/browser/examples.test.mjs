@@ -76,7 +76,7 @@ async function copyAll(window, only) {
 
 // runAll runs examples as their hints say. It sets only the variables that the hints name. check gets each token and its grant.
 const runAll = (t, examples, values, check) => Promise.all(examples.map(({ grant, tool, code, variables, run }) => t.test(`${grant} ${tool}`, async (t) => {
-  if (tool === 'k6' && process.env.KEYRAFT_REQUIRE !== 'all' && !(await paste(t, 'command -v k6').output)) return t.skip('no k6: run make bin/k6')
+  if (tool === 'k6' && !process.env.KEYRAFT_TEST_K6) return t.skip('runs with: .ci/run k6')
   const env = {}
   for (const name of variables) env[name] = await values[name]()
   const program = run ? paste(t, run, { env, files: { [run.split(' ').at(-1)]: code } }) : paste(t, code, { env })

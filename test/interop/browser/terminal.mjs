@@ -30,7 +30,7 @@ export function tokensIn(output) {
   return JSON.parse(json)
 }
 
-// paste runs a text in a new shell, in an empty folder with the given files. keyraft, k6 and openid-client are installed.
+// paste runs a text in a new shell, in an empty folder with the given files. keyraft and openid-client are installed.
 // The result has `output`, a promise of all that was printed; `prints`, which waits for a pattern; and `type`.
 export function paste(t, text, { env, files = {} } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'keyraft-terminal-'))
