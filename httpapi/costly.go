@@ -17,15 +17,18 @@ import (
 // Cost says whether a route's requests wait for their tenant's turn (ADR 40).
 type Cost uint8
 
-// The costs of routes. The zero value, which writes have, takes no place.
+// The costs of routes.
 const (
-	// Cheap reads cost the same in every tenant, or have a limit of their own. They take no place.
+	// Cheap requests cost the same in every tenant, or have a limit of their own. They take no place.
 	Cheap Cost = iota + 1
 	// Costly reads grow with the tenant. They hold a place while they compute.
 	Costly
 	// Lengthy reads wait for other servers, or stream. They have places of their own, and hold one until the answer is sent.
 	Lengthy
 )
+
+// needsPlace errs on the safe side for a GET without a Cost: it waits needlessly rather than starving other tenants.
+func (r *Route) needsPlace() bool { return r.Cost >= Costly || r.Cost == 0 && r.Method == "GET" }
 
 const (
 	maxPlaceWaiters = 512 // of each kind of place
@@ -92,7 +95,7 @@ func turnOf(c *fasthttp.RequestCtx) *turn {
 // The wait does not count towards the route's Timeout. The caller may lose its rights meanwhile, so recheck runs after a wait.
 // From here on, Context is cancelled when the caller hangs up. The error is that of recheck, or a response with the status 503.
 func AwaitPlace(c *fasthttp.RequestCtx, tenant, caller string, recheck func() error) error {
-	if r := requestOf(c); r == nil || r.match.route.Cost < Costly {
+	if r := requestOf(c); r == nil || !r.match.route.needsPlace() {
 		return nil
 	}
 	return awaitPlace(c, tenant, caller, recheck)

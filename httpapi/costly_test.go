@@ -74,7 +74,7 @@ func startCostly(t *testing.T) *costlyServer {
 	}
 
 	cfg := httpapi.Config{Routes: []httpapi.Route{
-		{Method: "GET", Path: "/list", Class: httpapi.Admin, Cost: httpapi.Costly, Timeout: time.Hour, Serve: serve},
+		{Method: "GET", Path: "/list", Class: httpapi.Admin, Timeout: time.Hour, Serve: serve}, // Costly by default
 		{Method: "GET", Path: "/item", Class: httpapi.Admin, Cost: httpapi.Cheap, Timeout: time.Hour, Serve: serve},
 	}}
 	cfg.Admission.Probe = func(context.Context) {} // the node is never short of CPU

@@ -118,8 +118,13 @@ type Route struct {
 	// Poll marks a long-poll route. Its Context is cancelled when shutdown begins. Other requests are
 	// cancelled only when the shutdown times out.
 	Poll bool
-	// Cost says whether the handler's call of AwaitPlace waits. Every GET route has one.
+	// Cost says whether the handler's call of AwaitPlace waits. The default is Costly for a GET, and otherwise Cheap.
 	Cost Cost
+	// JoinsDryRun routes take ?dry_run_id=, and then work on the state of that dry run (ADR 42). A handler that acts on
+	// the cluster or changes the outside world must have neither this nor CanBeTried.
+	JoinsDryRun bool
+	// CanBeTried routes take ?dry_run=true, and then answer with who would lose or gain an API and with what needs a yes.
+	CanBeTried bool
 	// Revokes marks a route that revokes tokens. On an overloaded node, such routes have a queue of their own.
 	Revokes bool
 	// Stream routes read a body of any size from BodyReader. Timeout replaces the server's read and write

@@ -95,7 +95,6 @@ func (s *Server) buildHTTP() error {
 	s.dryRuns = adminDeps.DryRuns
 	s.dryRuns.Divert(s.routes)
 	s.routes = append(s.routes, signalapi.Routes(svc.signals)...)
-	setCosts(s.routes)
 
 	connections := s.cfg.Limits.Concurrency
 	if s.cfg.Hooks.Listen == nil { // simulated connections need no files

@@ -23,38 +23,6 @@ const (
 	listParam = "access_changes"
 )
 
-// accessPaths lists the routes whose writes can change who may call an API.
-var accessPaths = []string{
-	apisPath, apisPath + "/{id}", apisPath + "/{id}/confirmation", apisPath + "/{id}/versions", apisPath + "/{id}/undelete",
-	subscriptionsPath, subscriptionsPath + "/{id}", subscriptionsPath + "/{id}/approve", subscriptionsPath + "/{id}/unblock",
-	"/admin/v1/scopes", "/admin/v1/scopes/{id}", keyManagersPath, keyManagersPath + "/{id}",
-	"/admin/v1/clients/{id}", "/admin/v1/groups/{id}",
-	"/devportal/v1/applications/{id}", "/devportal/v1/applications/{id}/keys/{key}", "/devportal/v1/subscriptions/{id}",
-}
-
-// accessRoutes lists further ones, where only some methods can.
-var accessRoutes = []string{
-	"PUT /admin/v1/plans/{id}", "PATCH /admin/v1/plans/{id}", "PUT /admin/v1/tenants/{id}", "PATCH /admin/v1/tenants/{id}",
-	"DELETE /admin/v1/roles/{id}",
-}
-
-// confirmedRoutes lists those that change no access to an API, but can need a yes. They have tryParam, and no listParam.
-var confirmedRoutes = []string{
-	"POST /admin/v1/identity-providers", "PUT /admin/v1/identity-providers/{id}", "PATCH /admin/v1/identity-providers/{id}",
-	"DELETE /admin/v1/identity-providers/{id}", "PUT /admin/v1/trusted-issuers/{id}", "PATCH /admin/v1/trusted-issuers/{id}",
-	"PUT /admin/v1/webhooks/{id}", "PATCH /admin/v1/webhooks/{id}", "POST /admin/v1/webhooks/{id}/secret",
-	"POST /admin/v1/clients/{id}/secret", "POST /devportal/v1/applications/{id}/keys/{key}/secrets", "POST /admin/v1/tenants",
-	"DELETE /admin/v1/users/{id}", "DELETE /admin/v1/bin/{id}", "DELETE /devportal/v1/bin/{id}", "POST /devportal/v1/applications",
-}
-
-func changesAccess(method, path string) bool {
-	return method != "GET" && slices.Contains(accessPaths, path) || slices.Contains(accessRoutes, method+" "+path)
-}
-
-func canBeTried(method, path string) bool {
-	return changesAccess(method, path) || slices.Contains(confirmedRoutes, method+" "+path)
-}
-
 // requireOption returns refusal unless the request has the option of c. A dry run goes on, and lists c.
 func (r *request) requireOption(c accesschange.Confirmation, refusal error) error {
 	if isGiven, err := r.boolParam(c.Option); isGiven || err != nil {
@@ -143,7 +111,7 @@ func (d *DryRuns) try(c *fasthttp.RequestCtx, route *httpapi.Route) error {
 
 // withAccessChanges adds listParam to an endpoint whose write can change who may call an API.
 func (a *api) withAccessChanges(e endpoint) endpoint {
-	if !changesAccess(e.method, e.path) {
+	if !e.changesAccess {
 		return e
 	}
 

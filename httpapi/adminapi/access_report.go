@@ -8,13 +8,14 @@ import (
 	"github.com/keyraft/keyraft/apis/accesschange"
 	"github.com/keyraft/keyraft/apis/counts"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 )
 
 func (a *api) accessReportEndpoint() endpoint {
 	return endpoint{
 		method: "GET", path: "/admin/v1/apis/{id}/access", tenanted: true, timeout: checkTimeout,
-		query: []string{"format", "limit", "cursor", "search"}, serve: a.getAccessReport,
+		query: []string{"format", "limit", "cursor", "search"}, cost: httpapi.Lengthy, serve: a.getAccessReport,
 	}
 }
 

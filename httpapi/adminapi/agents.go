@@ -35,15 +35,15 @@ func (a *api) agentEndpoints() []endpoint {
 		}
 	}
 	return []endpoint{
-		{method: "POST", path: agentsPath, tenanted: true, idempotent: true, serve: a.createAgent},
+		{method: "POST", path: agentsPath, tenanted: true, idempotent: true, joinsDryRun: true, serve: a.createAgent},
 		{
 			method: "GET", path: agentsPath, tenanted: true, offersStale: true,
-			query: []string{"limit", "cursor", "search", "owner"}, serve: a.listAgents,
+			query: []string{"limit", "cursor", "search", "owner"}, cost: httpapi.Lengthy, joinsDryRun: true, serve: a.listAgents,
 		},
-		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: a.getAgent},
-		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, serve: a.patchAgent},
-		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, serve: a.deleteAgent},
-		{method: "GET", path: itemPath + "/tree", tenanted: true, offersStale: true, serve: a.getAgentTree},
+		{method: "GET", path: itemPath, tenanted: true, offersStale: true, cost: httpapi.Lengthy, joinsDryRun: true, serve: a.getAgent},
+		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, joinsDryRun: true, serve: a.patchAgent},
+		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, joinsDryRun: true, serve: a.deleteAgent},
+		{method: "GET", path: itemPath + "/tree", tenanted: true, offersStale: true, cost: httpapi.Lengthy, serve: a.getAgentTree},
 		{method: "POST", path: itemPath + "/resume", tenanted: true, idempotent: true, serve: a.resumeAgent},
 		stop(itemPath+"/stop", a.stopAgent),
 		stop("/admin/v1/stops", a.stopUserOrTree),

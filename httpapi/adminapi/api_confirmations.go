@@ -28,7 +28,7 @@ func (a *api) confirmationEndpoints() []endpoint {
 	const path = apisPath + "/{id}/confirmation"
 	return []endpoint{
 		{method: "GET", path: path, tenanted: true, apiScope: true, serve: a.getConfirmation},
-		{method: "POST", path: path, tenanted: true, timeout: a.WriteTimeout + preparationTime, serve: a.confirmAPI},
+		{method: "POST", path: path, tenanted: true, timeout: a.WriteTimeout + preparationTime, changesAccess: true, serve: a.confirmAPI},
 		{method: "DELETE", path: apisPath + "/{id}/draft", tenanted: true, apiScope: true, serve: a.withdrawDraft},
 	}
 }

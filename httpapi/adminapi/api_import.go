@@ -98,7 +98,8 @@ type apiImport struct {
 func (a *api) apiImportEndpoint() endpoint {
 	return endpoint{
 		method: "POST", path: apiImportsPath, tenanted: true, idempotent: true, apiScope: true,
-		query: append([]string{discardDraftParam}, newScopesQuery...), maxBody: maxAPIBody, timeout: time.Minute, serve: a.importAPI,
+		query: append([]string{discardDraftParam}, newScopesQuery...), maxBody: maxAPIBody, timeout: time.Minute, joinsDryRun: true,
+		imported: true, serve: a.importAPI,
 	}
 }
 

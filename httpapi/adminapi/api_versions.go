@@ -22,7 +22,7 @@ import (
 func (a *api) apiVersionEndpoint() endpoint {
 	return endpoint{
 		method: "POST", path: apisPath + "/{id}/versions", tenanted: true, idempotent: true, apiScope: true, maxBody: maxAPIBody,
-		query: newScopesQuery, serve: a.createAPIVersion,
+		query: newScopesQuery, changesAccess: true, serve: a.createAPIVersion,
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/match"
@@ -97,6 +98,7 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var strayCopies []string // see fitVersionRules
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
+		itemCost: httpapi.Costly, joinsDryRun: true, imported: true,
 		createQuery: newScopesQuery, updateQuery: append([]string{discardDraftParam, revokeParam}, newScopesQuery...),
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
@@ -166,6 +168,7 @@ func (a *api) apiEndpoints() []endpoint {
 	endpoints := a.apiCollection(nil).buildEndpoints(a)
 	for i, e := range endpoints {
 		endpoints[i].apiScope = true
+		endpoints[i].changesAccess = e.method != "GET"
 		if e.method != "GET" && e.method != "DELETE" {
 			endpoints[i].maxBody = maxAPIBody
 		}

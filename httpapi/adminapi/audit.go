@@ -12,6 +12,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
@@ -24,7 +25,7 @@ func (a *api) auditEndpoints() []endpoint {
 		},
 		{
 			method: "GET", path: "/admin/v1/audit/export", tenanted: true, stream: true, timeout: snapshotTimeout,
-			query: auditFilters, serve: a.exportAudit,
+			query: auditFilters, cost: httpapi.Lengthy, serve: a.exportAudit,
 		},
 		a.auditFeedEndpoint("/admin/v1/audit/feed", true),
 		a.auditFeedEndpoint(clusterPath+"/audit/feed", false),

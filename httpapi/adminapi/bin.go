@@ -28,7 +28,7 @@ func (a *api) binEndpoints() []endpoint {
 			method: "GET", path: "/admin/v1/bin", tenanted: true, offersStale: true, apiScope: true,
 			query: []string{"kind", "limit", "cursor", "search"}, serve: a.listBin,
 		},
-		{method: "DELETE", path: "/admin/v1/bin/{id}", tenanted: true, idempotent: true, apiScope: true, serve: a.purgeEntry},
+		{method: "DELETE", path: "/admin/v1/bin/{id}", tenanted: true, idempotent: true, apiScope: true, mayNeedYes: true, serve: a.purgeEntry},
 		undeleteEndpoint(clientsPath+"/{id}", a.undeleteClient),
 		undeleteEndpoint(usersPath+"/{id}", a.undeleteUser),
 	}

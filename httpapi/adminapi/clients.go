@@ -27,13 +27,31 @@ const clientsPath = "/admin/v1/clients"
 // clientEndpoints returns the endpoints that manage a tenant's OAuth clients. Field names follow RFC 7591.
 func (a *api) clientEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: clientsPath, tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.createClient},
-		{method: "GET", path: clientsPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listClients},
-		{method: "GET", path: clientsPath + "/{id}", tenanted: true, offersStale: true, serve: a.getClient},
-		{method: "PUT", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.putClient},
-		{method: "PATCH", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, serve: a.patchClient},
-		{method: "DELETE", path: clientsPath + "/{id}", tenanted: true, idempotent: true, query: []string{purgeParam}, serve: a.deleteClient},
-		{method: "POST", path: clientsPath + "/{id}/secret", tenanted: true, idempotent: true, serve: a.rotateClientSecret},
+		{
+			method: "POST", path: clientsPath, tenanted: true, idempotent: true, maxBody: maxClientBody, joinsDryRun: true, imported: true,
+			serve: a.createClient,
+		},
+		{
+			method: "GET", path: clientsPath, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"}, joinsDryRun: true,
+			serve: a.listClients,
+		},
+		{
+			method: "GET", path: clientsPath + "/{id}", tenanted: true, offersStale: true, cost: httpapi.Cheap, joinsDryRun: true,
+			serve: a.getClient,
+		},
+		{
+			method: "PUT", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, joinsDryRun: true,
+			changesAccess: true, serve: a.putClient,
+		},
+		{
+			method: "PATCH", path: clientsPath + "/{id}", tenanted: true, idempotent: true, maxBody: maxClientBody, joinsDryRun: true,
+			changesAccess: true, serve: a.patchClient,
+		},
+		{
+			method: "DELETE", path: clientsPath + "/{id}", tenanted: true, idempotent: true, query: []string{purgeParam}, joinsDryRun: true,
+			changesAccess: true, serve: a.deleteClient,
+		},
+		{method: "POST", path: clientsPath + "/{id}/secret", tenanted: true, idempotent: true, mayNeedYes: true, serve: a.rotateClientSecret},
 		{
 			method: "POST", path: clientsPath + "/{id}/end-leaked-secret", tenanted: true, idempotent: true, revokes: true,
 			query: []string{"wait", "timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.endLeakedSecret,

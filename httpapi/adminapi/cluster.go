@@ -22,13 +22,16 @@ const membershipTimeout = 45 * time.Second
 
 func (a *api) clusterEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: clusterPath + "/status", stale: true, serve: a.getStatus},
+		{method: "GET", path: clusterPath + "/status", stale: true, cost: httpapi.Cheap, serve: a.getStatus},
 		{
 			method: "GET", path: clusterPath + "/metrics", stale: true, stream: true,
-			timeout: 2 * maxMetricsEvents * time.Second, query: []string{"events"}, serve: a.clusterMetrics,
+			timeout: 2 * maxMetricsEvents * time.Second, query: []string{"events"}, cost: httpapi.Cheap, serve: a.clusterMetrics,
 		},
 		{method: "POST", path: clusterPath + "/passes", stale: true, serve: a.createPass},
-		{method: "GET", path: clusterPath + "/members", stale: true, query: []string{"limit", "cursor"}, serve: a.listMembers},
+		{
+			method: "GET", path: clusterPath + "/members", stale: true, query: []string{"limit", "cursor"}, cost: httpapi.Cheap,
+			serve: a.listMembers,
+		},
 		{method: "POST", path: clusterPath + "/members", idempotent: true, serve: a.admitMember},
 		{
 			method: "DELETE", path: clusterPath + "/members/{id}", anyLevel: true,
@@ -40,9 +43,9 @@ func (a *api) clusterEndpoints() []endpoint {
 		{method: "POST", path: clusterPath + "/resume", serve: a.resumeCopy},
 		{method: "POST", path: clusterPath + "/issuer", serve: a.setIssuer},
 		{method: "POST", path: clusterPath + "/join-tokens", idempotent: true, serve: a.createJoinToken},
-		{method: "GET", path: clusterPath + "/log-level", stale: true, serve: a.getLogLevel},
+		{method: "GET", path: clusterPath + "/log-level", stale: true, cost: httpapi.Cheap, serve: a.getLogLevel},
 		{method: "POST", path: clusterPath + "/log-level", stale: true, timeout: a.WriteTimeout + 5*time.Second, serve: a.setLogLevel},
-		{method: "GET", path: clusterPath + "/checksum", stale: true, timeout: time.Minute, serve: a.getChecksum},
+		{method: "GET", path: clusterPath + "/checksum", stale: true, timeout: time.Minute, cost: httpapi.Lengthy, serve: a.getChecksum},
 		{method: "POST", path: clusterPath + "/gossip-keys/rotate", timeout: membershipTimeout, serve: a.rotateGossipKeys},
 	}
 }

@@ -15,7 +15,7 @@ import (
 func (a *api) clusterKeyEndpoints() []endpoint {
 	const path = clusterPath + "/keys"
 	return []endpoint{
-		{method: "GET", path: path, query: []string{"limit", "cursor"}, serve: a.listClusterKeys},
+		{method: "GET", path: path, query: []string{"limit", "cursor"}, cost: httpapi.Cheap, serve: a.listClusterKeys},
 		{method: "POST", path: path + "/{name}/rotate", idempotent: true, serve: a.rotateClusterKey},
 	}
 }

@@ -29,6 +29,11 @@ type collection[T any] struct {
 	updateQuery      []string                                     // query parameters of PUT and PATCH
 	maxBody          int                                          // of a write; see httpapi.Route.MaxBody
 	apiScope         bool                                         // oauth.ScopeAPIs is sufficient for listing
+	itemCost         httpapi.Cost                                 // of reading one resource; the default is Cheap
+	joinsDryRun      bool                                         // see httpapi.Route.JoinsDryRun
+	changesAccess    []string                                     // the methods that have endpoint.changesAccess
+	mayNeedYes       []string                                     // the methods that have endpoint.mayNeedYes
+	imported         bool                                         // see endpoint.imported
 	renameFields     func(r *request, sent access.Document) error // resolves field aliases; optional
 	rows             func(v *state.View, tenant string) access.Reader[row[T]]
 	row              func(v *state.View, tenant, name string) (row[T], bool)
@@ -96,12 +101,15 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	}
 
 	all := []endpoint{
-		{method: "POST", path: g.path, tenanted: true, idempotent: true, query: createQuery, maxBody: g.maxBody, serve: with(g.handleCreate)},
+		{
+			method: "POST", path: g.path, tenanted: true, idempotent: true, query: createQuery, maxBody: g.maxBody, imported: g.imported,
+			serve: with(g.handleCreate),
+		},
 		{
 			method: "GET", path: g.path, tenanted: true, offersStale: true, query: []string{"limit", "cursor", "search"},
 			apiScope: g.apiScope, serve: with(g.handleList),
 		},
-		{method: "GET", path: itemPath, tenanted: true, offersStale: true, serve: with(g.handleGet)},
+		{method: "GET", path: itemPath, tenanted: true, offersStale: true, cost: cmp.Or(g.itemCost, httpapi.Cheap), serve: with(g.handleGet)},
 		{
 			method: "PUT", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, maxBody: g.maxBody,
 			serve: with(g.handlePut),
@@ -111,6 +119,11 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 			serve: with(g.handlePatch),
 		},
 		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
+	}
+	for i, e := range all {
+		all[i].joinsDryRun = g.joinsDryRun
+		all[i].changesAccess = slices.Contains(g.changesAccess, e.method)
+		all[i].mayNeedYes = slices.Contains(g.mayNeedYes, e.method)
 	}
 
 	if g.binKind != "" {

@@ -9,15 +9,9 @@ import (
 	"github.com/keyraft/keyraft/identity"
 )
 
-// importedPaths lists the collections in which imports create records.
-var importedPaths = []string{
-	clientsPath, usersPath, "/admin/v1/roles", "/admin/v1/groups", "/admin/v1/scopes", "/admin/v1/identity-providers",
-	"/admin/v1/plans", apisPath, apiImportsPath, subscriptionsPath,
-}
-
 // withOnce adds access.OnceParam to an endpoint by which imports create records.
 func (a *api) withOnce(e endpoint) endpoint {
-	if e.method != "POST" || !slices.Contains(importedPaths, e.path) {
+	if !e.imported {
 		return e
 	}
 

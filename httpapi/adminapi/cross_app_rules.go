@@ -35,7 +35,7 @@ func (a *api) crossAppEndpoints() []endpoint { return diskEndpoints(a, crossAppC
 // crossAppCollection returns the collection of cross-app rules. It stores the error of a failed read in *readErr.
 func crossAppCollection(readErr *error) *collection[crossAppBody] {
 	return &collection[crossAppBody]{
-		path: "/admin/v1/cross-app-rules", list: "cross-app rules", noun: "cross-app rule",
+		path: "/admin/v1/cross-app-rules", list: "cross-app rules", noun: "cross-app rule", joinsDryRun: true,
 		rows: func(v *state.View, tenant string) access.Reader[row[crossAppBody]] {
 			rules, err := v.CrossAppRules(tenant)
 			*readErr = cmp.Or(*readErr, err)

@@ -37,20 +37,6 @@ const (
 	assuredDryRunBytes    = 256 << 10 // each may write this much, whatever the others do
 )
 
-// dryRunPaths lists the collections that a dry run can reach, with their items. A handler that acts on the cluster
-// or on the outside world must not be among them.
-var dryRunPaths = []string{
-	"/admin/v1/agents", "/admin/v1/apis", "/admin/v1/clients", "/admin/v1/connectors", "/admin/v1/cross-app-rules",
-	"/admin/v1/gateways", "/admin/v1/groups", "/admin/v1/plans", apiImportsPath,
-	"/admin/v1/identity-providers", "/admin/v1/kerberos-realms", "/admin/v1/key-managers", "/admin/v1/ownerships",
-	"/admin/v1/key-managers/discover",
-	"/admin/v1/registration-policy", "/admin/v1/registrations/preview", "/admin/v1/roles", "/admin/v1/scopes",
-	"/admin/v1/service-providers", "/admin/v1/subscriptions", "/admin/v1/tenants", "/admin/v1/trusted-issuers",
-	"/admin/v1/user-stores", "/admin/v1/users", "/admin/v1/webhooks",
-	"/devportal/v1/applications", "/devportal/v1/applications/{id}/keys", "/devportal/v1/subscriptions",
-	"/devportal/v1/applications/{id}/api-keys", "/devportal/v1/applications/{id}/map-keys",
-}
-
 // managementScopes lists the scopes with which a caller can make a dry run.
 var managementScopes = access.Scopes(true, oauth.ScopeAPIs, oauth.ScopeApplications)
 
@@ -268,15 +254,14 @@ func (d *DryRuns) Run(ctx context.Context) {
 // Divert changes the routes that a dry run can reach, so that a request which names one, or asks for one, goes to its handlers.
 func (d *DryRuns) Divert(routes []httpapi.Route) {
 	for i, route := range routes {
-		mayJoin, mayTry := slices.Contains(dryRunPaths, strings.TrimSuffix(route.Path, "/{id}")), canBeTried(route.Method, route.Path)
-		if !mayJoin && !mayTry {
+		if !route.JoinsDryRun && !route.CanBeTried {
 			continue
 		}
 		routes[i].Serve = func(c *fasthttp.RequestCtx, v *state.View) error {
 			switch args := c.QueryArgs(); {
-			case mayJoin && args.Has(dryRunParam):
+			case route.JoinsDryRun && args.Has(dryRunParam):
 				return access.MapError(d.serve(c, &route))
-			case mayTry && args.Has(tryParam):
+			case route.CanBeTried && args.Has(tryParam):
 				return access.MapError(d.try(c, &route))
 			}
 			return route.Serve(c, v)

@@ -42,6 +42,12 @@ type endpoint struct {
 	onlyReads    bool          // it changes nothing although it is no GET, so readers may call it
 	revokes      bool          // see httpapi.Route.Revokes
 	serve        func(r *request) error
+
+	cost          httpapi.Cost // see httpapi.Route.Cost
+	joinsDryRun   bool         // see httpapi.Route.JoinsDryRun
+	changesAccess bool         // it can change who may call an API, so it has tryParam and listParam
+	mayNeedYes    bool         // it changes no access to an API, but can need a yes, so it has tryParam
+	imported      bool         // imports create records with it, so it has access.OnceParam
 }
 
 // request is an admin API request with its authenticated caller and the view of the state that it uses.
@@ -71,6 +77,7 @@ func (a *api) buildRoute(e endpoint) httpapi.Route {
 		Method: e.method, Path: e.path, Tenanted: e.tenanted, Class: httpapi.Admin, Timeout: timeout,
 		NoView: true, // serve obtains the view, with its own timeout
 		Stream: e.stream, Poll: e.poll, Revokes: e.revokes, MaxBody: e.maxBody,
+		Cost: e.cost, JoinsDryRun: e.joinsDryRun, CanBeTried: e.changesAccess || e.mayNeedYes,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			r := &request{RequestCtx: c, ctx: httpapi.Context(c), tenant: httpapi.TenantID(c), now: a.Now, trial: a.DryRuns.ForkWrites}
 			return access.MapError(a.serve(&e, r))

@@ -19,6 +19,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/verify"
@@ -61,7 +62,10 @@ func (a *api) expiringEndpoints() []endpoint {
 	query := []string{"within", "limit", "cursor"}
 	return []endpoint{
 		{method: "GET", path: "/admin/v1/expiring", tenanted: true, offersStale: true, timeout: time.Minute, query: query, serve: a.listExpiring},
-		{method: "GET", path: clusterPath + "/expiring", offersStale: true, timeout: time.Minute, query: query, serve: a.listAllExpiring},
+		{
+			method: "GET", path: clusterPath + "/expiring", offersStale: true, timeout: time.Minute, query: query, cost: httpapi.Lengthy,
+			serve: a.listAllExpiring,
+		},
 	}
 }
 

@@ -27,11 +27,14 @@ const gatewaysPath = "/admin/v1/gateways"
 
 func (a *api) gatewayEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: gatewaysPath, idempotent: true, serve: a.createGateway},
-		{method: "GET", path: gatewaysPath, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listGateways},
-		{method: "GET", path: gatewaysPath + "/{id}", serve: a.getGateway},
-		{method: "PATCH", path: gatewaysPath + "/{id}", idempotent: true, serve: a.replaceCredential},
-		{method: "DELETE", path: gatewaysPath + "/{id}", idempotent: true, serve: a.deleteGateway},
+		{method: "POST", path: gatewaysPath, idempotent: true, joinsDryRun: true, serve: a.createGateway},
+		{
+			method: "GET", path: gatewaysPath, offersStale: true, query: []string{"limit", "cursor", "search"}, cost: httpapi.Lengthy,
+			joinsDryRun: true, serve: a.listGateways,
+		},
+		{method: "GET", path: gatewaysPath + "/{id}", cost: httpapi.Lengthy, joinsDryRun: true, serve: a.getGateway},
+		{method: "PATCH", path: gatewaysPath + "/{id}", idempotent: true, joinsDryRun: true, serve: a.replaceCredential},
+		{method: "DELETE", path: gatewaysPath + "/{id}", idempotent: true, joinsDryRun: true, serve: a.deleteGateway},
 		{method: "DELETE", path: gatewaysPath + "/{id}/instances/{instance}", idempotent: true, serve: a.writeOffInstance},
 	}
 }

@@ -18,6 +18,7 @@ func (a *api) groupCollection() *collection[groupBody] {
 
 	return &collection[groupBody]{
 		path: "/admin/v1/groups", list: "groups", noun: "group", heldKind: state.RefGroup,
+		joinsDryRun: true, imported: true, changesAccess: []string{"PUT", "PATCH", "DELETE"},
 		deleteQuery: []string{confirmLockout}, updateQuery: []string{confirmLockout},
 		rows: func(v *state.View, tenant string) access.Reader[row[groupBody]] {
 			return rowsOf(v.Groups(tenant), line, (*state.Group).GetName)

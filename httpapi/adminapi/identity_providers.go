@@ -86,6 +86,7 @@ func (a *api) providerEndpoints() []endpoint {
 	g := &collection[providerBody]{
 		maxBody: maxMetadataBody,
 		path:    path, list: "identity providers", noun: "identity provider",
+		joinsDryRun: true, imported: true, mayNeedYes: []string{"POST", "PUT", "PATCH", "DELETE"},
 		binKind: state.BinIdentityProvider, deleteQuery: []string{purgeParam}, updateQuery: []string{cutOffParam},
 		issuers: func(in *providerBody) []string { return []string{in.record.GetIssuer()} },
 		rows: func(v *state.View, tenant string) access.Reader[row[providerBody]] {

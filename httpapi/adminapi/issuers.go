@@ -96,6 +96,7 @@ func (a *api) issuerEndpoints() []endpoint {
 	g := &collection[issuerBody]{
 		maxBody: maxMetadataBody,
 		path:    "/admin/v1/trusted-issuers", list: "trusted issuers", noun: "trusted issuer", defaultKey: "issuer",
+		joinsDryRun: true, mayNeedYes: []string{"PUT", "PATCH"},
 		renameFields: func(_ *request, members map[string]json.RawMessage) error {
 			if string(members["bearer_token"]) == "null" { // a merge patch would drop it, and so keep the token
 				members["bearer_token"] = json.RawMessage(`""`)

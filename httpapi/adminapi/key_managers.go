@@ -27,12 +27,17 @@ const keyManagersPath = "/admin/v1/key-managers"
 func (a *api) keyManagerEndpoints() []endpoint {
 	const path, itemPath = keyManagersPath, keyManagersPath + "/{id}"
 	g := a.keyManagers(path)
+	g.joinsDryRun = true
+	g.changesAccess = []string{"POST", "PUT", "PATCH", "DELETE"}
 	g.binKind = state.BinKeyManager
 	g.deleteQuery = append(g.deleteQuery, purgeParam)
 	g.issuers = func(in *keyManagerBody) []string { return in.record.AllIssuers() }
 	return slices.Concat(g.buildEndpoints(a), []endpoint{
-		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, serve: a.discoverKeyManager},
-		{method: "GET", path: itemPath + "/discovery", tenanted: true, timeout: checkTimeout, serve: a.rediscoverKeyManager},
+		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, joinsDryRun: true, serve: a.discoverKeyManager},
+		{
+			method: "GET", path: itemPath + "/discovery", tenanted: true, timeout: checkTimeout, cost: httpapi.Lengthy,
+			serve: a.rediscoverKeyManager,
+		},
 		{method: "POST", path: itemPath + "/check", tenanted: true, timeout: check.Timeout, serve: a.checkKeyManagerServer},
 		{method: "POST", path: itemPath + "/check/sign-in", tenanted: true, timeout: check.Timeout, serve: a.beginCheckSignIn},
 		{
@@ -41,7 +46,10 @@ func (a *api) keyManagerEndpoints() []endpoint {
 		},
 		{method: "POST", path: itemPath + "/notify-credential", tenanted: true, idempotent: true, serve: a.createNotifyCredential},
 		a.signalsEndpoint(signals.KeyManagers),
-		{method: "GET", path: "/admin/v1/connectors", tenanted: true, stale: true, serve: a.listConnectors},
+		{
+			method: "GET", path: "/admin/v1/connectors", tenanted: true, stale: true, cost: httpapi.Cheap, joinsDryRun: true,
+			serve: a.listConnectors,
+		},
 	})
 }
 

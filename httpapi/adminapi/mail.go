@@ -22,7 +22,7 @@ const mailTimeout = 28 * time.Second
 // another mail.
 func (a *api) mailEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: "/admin/v1/mail", tenanted: true, serve: a.getMailStatus},
+		{method: "GET", path: "/admin/v1/mail", tenanted: true, cost: httpapi.Cheap, serve: a.getMailStatus},
 		{method: "POST", path: usersPath + "/{id}/mail", tenanted: true, timeout: mailTimeout, serve: a.sendUserMail},
 		{method: "POST", path: "/admin/v1/cluster/test-mail", timeout: mailTimeout, serve: a.sendTestMail},
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -71,6 +72,7 @@ func (r *request) maySeeOwnership(record string) bool {
 func ownershipCollection(r *request, readErr *error) *collection[ownershipBody] {
 	return &collection[ownershipBody]{
 		path: ownershipsPath, list: "ownerships", noun: "ownership record",
+		itemCost: httpapi.Costly, joinsDryRun: true,
 		row: func(v *state.View, tenant, name string) (row[ownershipBody], bool) {
 			if len(name) > maxID || !r.maySeeOwnership(name) {
 				return row[ownershipBody]{}, false

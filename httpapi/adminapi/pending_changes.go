@@ -25,7 +25,7 @@ func (a *api) pendingChangeEndpoints() []endpoint {
 		{method: "POST", path: pendingChangePath + "/retry", tenanted: true, timeout: 20 * time.Second, serve: a.retryPendingChange},
 		{method: "DELETE", path: pendingChangePath, tenanted: true, serve: a.dropPendingChange},
 		{
-			method: "GET", path: reconcilePath, tenanted: true, timeout: reconcileTimeout,
+			method: "GET", path: reconcilePath, tenanted: true, timeout: reconcileTimeout, cost: httpapi.Lengthy,
 			serve: func(r *request) error { return a.reconcileClients(r, false) },
 		},
 		{
@@ -33,7 +33,7 @@ func (a *api) pendingChangeEndpoints() []endpoint {
 			serve: func(r *request) error { return a.reconcileClients(r, true) },
 		},
 		{
-			method: "GET", path: remoteScopesPath, tenanted: true, timeout: reconcileTimeout,
+			method: "GET", path: remoteScopesPath, tenanted: true, timeout: reconcileTimeout, cost: httpapi.Lengthy,
 			serve: func(r *request) error { return a.syncScopes(r, false) },
 		},
 		{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/plans"
 )
@@ -37,21 +38,22 @@ func (a *api) planEndpoints() []endpoint {
 		endpoint{method: "POST", path: one + "/reset", tenanted: true, apiScope: true, idempotent: true, serve: a.resetCount,
 			timeout: a.WriteTimeout + resetDeliveryTime},
 		endpoint{method: "GET", path: one + "/usage", tenanted: true, apiScope: true, query: []string{"by", "key_type"},
-			serve: a.getSubscriptionUsage},
+			cost: httpapi.Lengthy, serve: a.getSubscriptionUsage},
 		endpoint{method: "GET", path: apisPath + "/{id}/usage", tenanted: true, apiScope: true,
-			query: []string{"by", "key_type", "limit", "created_at_ms"}, serve: a.getAPIUsage},
+			query: []string{"by", "key_type", "limit", "created_at_ms"}, cost: httpapi.Lengthy, serve: a.getAPIUsage},
 		endpoint{method: "GET", path: "/admin/v1/usage", tenanted: true, apiScope: true, offersStale: true, query: []string{"limit", "cursor"},
-			serve: a.listRecentUsage},
+			cost: httpapi.Lengthy, serve: a.listRecentUsage},
 		endpoint{method: "GET", path: apisPath + "/{id}/statement", tenanted: true, apiScope: true,
-			query: []string{"month", "created_at_ms"}, serve: a.getStatement},
+			query: []string{"month", "created_at_ms"}, cost: httpapi.Lengthy, serve: a.getStatement},
 		endpoint{method: "GET", path: "/admin/v1/usage/deleted-apis", tenanted: true, apiScope: true, query: []string{"limit", "cursor"},
-			serve: a.listDeletedAPIs})
+			cost: httpapi.Lengthy, serve: a.listDeletedAPIs})
 }
 
 // planCollection returns the collection of plans. It stores the error of a failed read in *readErr.
 func planCollection(readErr *error) *collection[planBody] {
 	return &collection[planBody]{
 		path: "/admin/v1/plans", list: "plans", noun: "plan",
+		joinsDryRun: true, imported: true, changesAccess: []string{"PUT", "PATCH"},
 		rows: func(v *state.View, tenant string) access.Reader[row[planBody]] {
 			all, err := v.Plans(tenant)
 			*readErr = cmp.Or(*readErr, err)

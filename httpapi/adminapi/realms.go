@@ -43,7 +43,7 @@ func (a *api) realmEndpoints() []endpoint {
 	}
 
 	g := &collection[realmBody]{
-		path: realmsPath, list: "kerberos realms", noun: "Kerberos realm",
+		path: realmsPath, list: "kerberos realms", noun: "Kerberos realm", joinsDryRun: true,
 		rows: func(v *state.View, tenant string) access.Reader[row[realmBody]] {
 			return rowsOf(v.KerberosRealms(tenant), line, (*state.KerberosRealm).GetName)
 		},

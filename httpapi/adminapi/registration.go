@@ -24,8 +24,11 @@ func (a *api) registrationEndpoints() []endpoint {
 			query: []string{"limit", "cursor", "search"}, serve: a.listInitialTokens,
 		},
 		{method: "DELETE", path: initialTokensPath + "/{id}", tenanted: true, idempotent: true, serve: a.deleteInitialToken},
-		{method: "GET", path: registrationPolicyPath, tenanted: true, offersStale: true, apiScope: true, serve: a.getRegistrationPolicy},
-		{method: "PUT", path: registrationPolicyPath, tenanted: true, idempotent: true, serve: a.putRegistrationPolicy},
+		{
+			method: "GET", path: registrationPolicyPath, tenanted: true, offersStale: true, apiScope: true, cost: httpapi.Cheap,
+			joinsDryRun: true, serve: a.getRegistrationPolicy,
+		},
+		{method: "PUT", path: registrationPolicyPath, tenanted: true, idempotent: true, joinsDryRun: true, serve: a.putRegistrationPolicy},
 	}
 }
 

@@ -16,7 +16,10 @@ func (a *api) previewEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: "/admin/v1/revocations/preview", tenanted: true, onlyReads: true, serve: a.previewRevocation},
 		{method: "POST", path: "/admin/v1/claims/preview", tenanted: true, onlyReads: true, serve: a.previewClaims},
-		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, onlyReads: true, maxBody: maxClientBody, serve: a.previewClient},
+		{
+			method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, onlyReads: true, maxBody: maxClientBody, joinsDryRun: true,
+			serve: a.previewClient,
+		},
 		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, onlyReads: true, maxBody: maxClientBody, serve: a.previewChange},
 		{method: "POST", path: clientsPath + "/{id}/token-preview", tenanted: true, onlyReads: true, serve: a.previewTokens},
 		{method: "POST", path: clientsPath + "/{id}/test-token", tenanted: true, serve: a.issueTestToken},

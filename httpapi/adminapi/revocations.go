@@ -35,7 +35,7 @@ func (a *api) revocationEndpoints() []endpoint {
 		},
 		{
 			method: "GET", path: "/admin/v1/receipt", tenanted: true, revokers: true,
-			query: []string{"timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleReceipt,
+			query: []string{"timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, cost: httpapi.Cheap, serve: a.handleReceipt,
 		},
 		{method: "POST", path: "/admin/v1/explain", tenanted: true, onlyReads: true, apiScope: true, serve: a.handleExplain},
 	}

@@ -22,6 +22,7 @@ func roleCollection() *collection[roleBody] {
 
 	return &collection[roleBody]{
 		path: "/admin/v1/roles", list: "roles", noun: "role", heldKind: state.RefRole, apiScope: true, deleteQuery: []string{"force"},
+		joinsDryRun: true, imported: true, changesAccess: []string{"DELETE"},
 		rows: func(v *state.View, tenant string) access.Reader[row[roleBody]] {
 			return rowsOf(v.AllRoles(tenant), line, (*state.Role).GetName)
 		},

@@ -8,6 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity/federation"
 )
 
@@ -22,7 +23,8 @@ type samlKey struct {
 func (a *api) samlKeyEndpoints() []endpoint {
 	return []endpoint{
 		{
-			method: "GET", path: "/admin/v1/saml-keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSAMLKeys,
+			method: "GET", path: "/admin/v1/saml-keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"},
+			cost: httpapi.Cheap, serve: a.listSAMLKeys,
 		},
 		{method: "POST", path: "/admin/v1/saml-keys/rotate", tenanted: true, timeout: rotateTimeout, serve: a.rotateSAMLKey},
 	}

@@ -55,6 +55,7 @@ func scopeCollection() *collection[scopeBody] {
 	}
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope",
+		joinsDryRun: true, imported: true, changesAccess: []string{"POST", "PUT", "PATCH", "DELETE"},
 		uses: usesOfScope,
 		rows: func(v *state.View, tenant string) access.Reader[row[scopeBody]] {
 			return rowsOf(v.Scopes(tenant), line, (*state.Scope).GetName, (*state.Scope).GetDisplayName)

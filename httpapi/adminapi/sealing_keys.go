@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/tenants/authz"
@@ -27,7 +28,7 @@ const (
 func (a *api) sealingKeyEndpoints() []endpoint {
 	const path = clusterPath + "/sealing-keys"
 	return []endpoint{
-		{method: "GET", path: path, timeout: resealTimeout, serve: a.listSealingKeys},
+		{method: "GET", path: path, timeout: resealTimeout, cost: httpapi.Lengthy, serve: a.listSealingKeys},
 		{method: "POST", path: path + "/reseal", timeout: resealTimeout, serve: a.reseal},
 	}
 }

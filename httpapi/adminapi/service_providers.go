@@ -42,7 +42,7 @@ func (a *api) applicationEndpoints() []endpoint {
 	}
 	g := &collection[applicationBody]{
 		maxBody: maxMetadataBody,
-		path:    "/admin/v1/service-providers", list: "service providers", noun: "service provider", key: "entity_id",
+		path:    "/admin/v1/service-providers", list: "service providers", noun: "service provider", key: "entity_id", joinsDryRun: true,
 		rows: func(v *state.View, tenant string) access.Reader[row[applicationBody]] {
 			return rowsOf(v.ServiceProviders(tenant), line, (*state.ServiceProvider).GetEntityId, (*state.ServiceProvider).GetDisplayName)
 		},

@@ -9,7 +9,8 @@ import (
 
 // signalsEndpoint returns the endpoint that shows the status of a source's signals. kind is the prefix of its ID.
 func (a *api) signalsEndpoint(kind string) endpoint {
-	return endpoint{method: "GET", path: "/admin/v1/" + kind + "{id}/signals", tenanted: true, serve: func(r *request) error {
+	path := "/admin/v1/" + kind + "{id}/signals"
+	return endpoint{method: "GET", path: path, tenanted: true, cost: httpapi.Cheap, serve: func(r *request) error {
 		name, err := r.pathName()
 		if err != nil {
 			return err

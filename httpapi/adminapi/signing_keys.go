@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -17,12 +18,18 @@ const rotateTimeout = 25 * time.Second
 
 func (a *api) keyEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: "/admin/v1/keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listKeys},
+		{
+			method: "GET", path: "/admin/v1/keys", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, cost: httpapi.Cheap,
+			serve: a.listKeys,
+		},
 		{
 			method: "POST", path: "/admin/v1/keys/rotate", tenanted: true, idempotent: true,
 			query: []string{"wait", "timeout"}, timeout: rotateTimeout + maxReceiptTimeout + 2*time.Second, serve: a.rotateKey,
 		},
-		{method: "GET", path: "/admin/v1/signers", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, serve: a.listSigners},
+		{
+			method: "GET", path: "/admin/v1/signers", tenanted: true, offersStale: true, query: []string{"limit", "cursor"}, cost: httpapi.Cheap,
+			serve: a.listSigners,
+		},
 	}
 }
 

@@ -29,7 +29,10 @@ const (
 
 func (a *api) snapshotEndpoints() []endpoint {
 	return []endpoint{
-		{method: "GET", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, backupToken: true, serve: a.saveSnapshot},
+		{
+			method: "GET", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout, backupToken: true, cost: httpapi.Cheap,
+			serve: a.saveSnapshot,
+		},
 		{method: "POST", path: clusterPath + "/backups", backupToken: true, serve: a.confirmBackup},
 		{
 			method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout,

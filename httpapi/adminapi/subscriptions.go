@@ -34,13 +34,19 @@ func (a *api) subscriptionEndpoints() []endpoint {
 	const one = subscriptionsPath + "/{id}"
 	filters := []string{"limit", "cursor", "search", "api", "application", "client_id", "key_manager", "state"}
 	all := []endpoint{
-		{method: "GET", path: subscriptionsPath, query: filters, serve: a.listSubscriptions},
-		{method: "POST", path: subscriptionsPath, query: []string{ignoreDeprecationParam, thisVersionParam}, serve: a.createSubscription},
-		{method: "GET", path: one, query: []string{otherVersionsParam}, serve: a.getSubscription},
-		{method: "PATCH", path: one, query: []string{thisVersionParam, allVersionsParam}, revokes: true, serve: a.patchSubscription},
+		{method: "GET", path: subscriptionsPath, query: filters, joinsDryRun: true, serve: a.listSubscriptions},
+		{
+			method: "POST", path: subscriptionsPath, query: []string{ignoreDeprecationParam, thisVersionParam}, joinsDryRun: true,
+			imported: true, serve: a.createSubscription,
+		},
+		{method: "GET", path: one, query: []string{otherVersionsParam}, cost: httpapi.Cheap, joinsDryRun: true, serve: a.getSubscription},
+		{
+			method: "PATCH", path: one, query: []string{thisVersionParam, allVersionsParam}, revokes: true, joinsDryRun: true,
+			serve: a.patchSubscription,
+		},
 		{method: "POST", path: one + "/approve", serve: a.approveSubscription},
 		{method: "POST", path: one + "/unblock", query: []string{thisVersionParam}, serve: a.unblockSubscription},
-		{method: "DELETE", path: one, query: []string{allVersionsParam}, revokes: true, serve: a.deleteSubscription},
+		{method: "DELETE", path: one, query: []string{allVersionsParam}, revokes: true, joinsDryRun: true, serve: a.deleteSubscription},
 	}
 
 	for i := range all {
@@ -49,6 +55,7 @@ func (a *api) subscriptionEndpoints() []endpoint {
 		e.apiScope = true
 		if e.method != "GET" {
 			e.idempotent = true
+			e.changesAccess = true
 			e.query = append(e.query, "wait", "timeout")
 			e.timeout = a.WriteTimeout + maxReceiptTimeout + 2*time.Second
 		}

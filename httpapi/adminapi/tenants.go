@@ -31,17 +31,26 @@ const (
 func (a *api) tenantEndpoints() []endpoint {
 	const itemPath = tenantsPath + "/{id}"
 	return []endpoint{
-		{method: "POST", path: tenantsPath, idempotent: true, serve: a.createTenant},
-		{method: "GET", path: tenantsPath, offersStale: true, query: []string{"limit", "cursor", "search"}, serve: a.listTenants},
-		{method: "GET", path: itemPath, tenanted: true, ownTenant: true, offersStale: true, serve: a.getTenant},
-		{method: "PUT", path: itemPath, idempotent: true, query: []string{confirmLockout}, serve: a.putTenant},
+		{method: "POST", path: tenantsPath, idempotent: true, joinsDryRun: true, mayNeedYes: true, serve: a.createTenant},
+		{
+			method: "GET", path: tenantsPath, offersStale: true, query: []string{"limit", "cursor", "search"}, joinsDryRun: true,
+			serve: a.listTenants,
+		},
+		{
+			method: "GET", path: itemPath, tenanted: true, ownTenant: true, offersStale: true, cost: httpapi.Cheap, joinsDryRun: true,
+			serve: a.getTenant,
+		},
+		{
+			method: "PUT", path: itemPath, idempotent: true, query: []string{confirmLockout}, joinsDryRun: true, changesAccess: true,
+			serve: a.putTenant,
+		},
 		{
 			method: "PATCH", path: itemPath, tenanted: true, ownTenant: true, idempotent: true,
-			query: []string{confirmLockout}, serve: a.patchTenant,
+			query: []string{confirmLockout}, joinsDryRun: true, changesAccess: true, serve: a.patchTenant,
 		},
 		{
 			method: "DELETE", path: itemPath, idempotent: true, query: []string{"force", "abandon", "wait", "timeout"},
-			timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.deleteTenant,
+			timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, joinsDryRun: true, serve: a.deleteTenant,
 		},
 		{method: "POST", path: itemPath + "/suspend", idempotent: true, query: []string{confirmLockout}, serve: a.enableTenant(false)},
 		{method: "POST", path: itemPath + "/resume", idempotent: true, serve: a.enableTenant(true)},

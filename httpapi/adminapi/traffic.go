@@ -4,6 +4,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/tenants/traffic"
@@ -13,10 +14,10 @@ func (a *api) trafficEndpoints() []endpoint {
 	return []endpoint{
 		{
 			method: "GET", path: "/admin/v1/refusals", tenanted: true, offersStale: true,
-			query: []string{"limit", "client_id", "request_id", "all_tenants"}, serve: a.listRefusals,
+			query: []string{"limit", "client_id", "request_id", "all_tenants"}, cost: httpapi.Lengthy, serve: a.listRefusals,
 		},
-		{method: "GET", path: "/admin/v1/traffic", tenanted: true, offersStale: true, serve: a.getTraffic},
-		{method: "GET", path: clientsPath + "/{id}/usage", tenanted: true, offersStale: true, serve: a.getClientUsage},
+		{method: "GET", path: "/admin/v1/traffic", tenanted: true, offersStale: true, cost: httpapi.Lengthy, serve: a.getTraffic},
+		{method: "GET", path: clientsPath + "/{id}/usage", tenanted: true, offersStale: true, cost: httpapi.Lengthy, serve: a.getClientUsage},
 	}
 }
 

@@ -33,7 +33,7 @@ func (a *api) userLoginEndpoints() []endpoint {
 		{method: "DELETE", path: itemPath + "/consents/{client}", tenanted: true, serve: a.forgetConsent},
 		{
 			method: "GET", path: itemPath + "/credentials", tenanted: true, offersStale: true,
-			query: []string{"limit", "cursor"}, serve: a.listCredentials,
+			query: []string{"limit", "cursor"}, cost: httpapi.Cheap, serve: a.listCredentials,
 		},
 		{method: "DELETE", path: itemPath + "/credentials/{credential}", tenanted: true, serve: a.deleteCredential},
 	}

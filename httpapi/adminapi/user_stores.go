@@ -61,7 +61,7 @@ func (a *api) userStoreEndpoints() []endpoint {
 		return row[storeBody]{Name: s.GetName(), Body: storeBodyOf(s), Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration()}
 	}
 	g := &collection[storeBody]{
-		path: userStoresPath, list: "user stores", noun: "user store",
+		path: userStoresPath, list: "user stores", noun: "user store", joinsDryRun: true,
 		rows: func(v *state.View, tenant string) access.Reader[row[storeBody]] {
 			return rowsOf(v.UserStores(tenant), line, (*state.UserStore).GetName)
 		},

@@ -24,24 +24,27 @@ const oldHashes = "old_password_hash"
 // userEndpoints returns the endpoints that manage the users in a tenant's built-in store.
 func (a *api) userEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: usersPath, tenanted: true, idempotent: true, maxBody: maxUserBody, serve: a.createUser},
+		{
+			method: "POST", path: usersPath, tenanted: true, idempotent: true, maxBody: maxUserBody, joinsDryRun: true, imported: true,
+			serve: a.createUser,
+		},
 		{
 			method: "GET", path: usersPath, tenanted: true, offersStale: true,
-			query: []string{"limit", "cursor", "search", "order", "username", "locked", "unapproved", "imported", oldHashes},
-			serve: a.listUsers,
+			query:       []string{"limit", "cursor", "search", "order", "username", "locked", "unapproved", "imported", oldHashes},
+			joinsDryRun: true, serve: a.listUsers,
 		},
-		{method: "GET", path: usersPath + "/{id}", tenanted: true, offersStale: true, serve: a.getUser},
+		{method: "GET", path: usersPath + "/{id}", tenanted: true, offersStale: true, cost: httpapi.Cheap, joinsDryRun: true, serve: a.getUser},
 		{
 			method: "PUT", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout},
-			maxBody: maxUserBody, serve: a.putUser,
+			maxBody: maxUserBody, joinsDryRun: true, serve: a.putUser,
 		},
 		{
 			method: "PATCH", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout},
-			maxBody: maxUserBody, serve: a.patchUser,
+			maxBody: maxUserBody, joinsDryRun: true, serve: a.patchUser,
 		},
 		{
 			method: "DELETE", path: usersPath + "/{id}", tenanted: true, idempotent: true, query: []string{confirmLockout, purgeParam},
-			serve: a.deleteUser,
+			joinsDryRun: true, mayNeedYes: true, serve: a.deleteUser,
 		},
 		{method: "POST", path: usersPath + "/{id}/password", tenanted: true, idempotent: true, serve: a.setPassword},
 		{method: "POST", path: usersPath + "/{id}/links", tenanted: true, timeout: 2 * a.WriteTimeout, serve: a.linkUser},

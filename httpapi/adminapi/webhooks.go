@@ -70,7 +70,7 @@ func (a *api) webhookEndpoints() []endpoint {
 	}
 
 	return append(all,
-		endpoint{method: "POST", path: one + "/secret", tenanted: true, idempotent: true, serve: a.rotateWebhookSecret},
+		endpoint{method: "POST", path: one + "/secret", tenanted: true, idempotent: true, mayNeedYes: true, serve: a.rotateWebhookSecret},
 		endpoint{method: "POST", path: one + "/replay", tenanted: true, idempotent: true, serve: a.replayWebhook},
 		endpoint{method: "POST", path: one + "/test", tenanted: true, timeout: webhooks.Timeout + a.WriteTimeout, serve: a.testWebhook},
 	)
@@ -93,6 +93,7 @@ func (a *api) webhookCollection(readErr *error, forReader bool) *collection[webh
 
 	return &collection[webhookBody]{
 		path: webhooksPath, list: "webhooks", noun: "webhook",
+		joinsDryRun: true, mayNeedYes: []string{"PUT", "PATCH"},
 		rows: func(v *state.View, tenant string) access.Reader[row[webhookBody]] {
 			all, err := v.Webhooks(tenant)
 			*readErr = cmp.Or(*readErr, err)

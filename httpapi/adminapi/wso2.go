@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/identity/servertls"
@@ -32,16 +33,19 @@ func (a *api) wso2Endpoints() []endpoint {
 	const client, scope = wso2ClientsPath + "/{id}", wso2ScopesPath + "/name/{id}"
 	all := []endpoint{
 		{method: "POST", path: wso2ClientsPath, serve: a.mountWSO2(wso2.CreateClient)},
-		{method: "GET", path: client, serve: a.mountWSO2(wso2.GetClient)},
+		{method: "GET", path: client, cost: httpapi.Cheap, serve: a.mountWSO2(wso2.GetClient)},
 		{method: "PUT", path: client, serve: a.mountWSO2(wso2.PutClient)},
 		{method: "DELETE", path: client, serve: a.mountWSO2(wso2.DeleteClient)},
 		{method: "POST", path: client + "/regenerate-consumer-secret", serve: a.mountWSO2(wso2.RotateSecret)},
 		{method: "POST", path: client + "/change-owner", query: []string{"applicationOwner"}, serve: a.mountWSO2(wso2.GetClient)},
-		{method: "GET", path: wso2ClaimsPath, query: []string{"username", "domain", "dialect"}, serve: a.mountWSO2(wso2.UserClaims)},
+		{
+			method: "GET", path: wso2ClaimsPath, query: []string{"username", "domain", "dialect"}, cost: httpapi.Cheap,
+			serve: a.mountWSO2(wso2.UserClaims),
+		},
 		{method: "POST", path: wso2ClaimsPath + "/generate", serve: a.mountWSO2(wso2.UserClaims)},
 		{method: "GET", path: wso2ScopesPath, query: []string{"startIndex", "count"}, serve: a.mountWSO2(wso2.ListScopes)},
 		{method: "POST", path: wso2ScopesPath, serve: a.mountWSO2(wso2.CreateScope)},
-		{method: "GET", path: scope, serve: a.mountWSO2(wso2.GetScope)},
+		{method: "GET", path: scope, cost: httpapi.Cheap, serve: a.mountWSO2(wso2.GetScope)},
 		{method: "PUT", path: scope, serve: a.mountWSO2(wso2.PutScope)},
 		{method: "DELETE", path: scope, serve: a.mountWSO2(wso2.DeleteScope)},
 	}

@@ -33,9 +33,12 @@ func (a *api) apiKeyEndpoints() []endpoint {
 	wait := []string{"wait", "timeout"}
 	return []endpoint{
 		{method: "GET", path: applicationPath + "/apis", query: []string{"limit", "cursor", "search", "key_type"}, serve: a.listAPIs},
-		{method: "GET", path: apiKeysPath, serve: a.listAPIKeys},
-		{method: "POST", path: apiKeysPath, query: wait, waitsForGateways: true, counts: creation, serve: a.createAPIKey},
-		{method: "GET", path: apiKeyPath, serve: a.getAPIKey},
+		{method: "GET", path: apiKeysPath, cost: httpapi.Lengthy, joinsDryRun: true, serve: a.listAPIKeys},
+		{
+			method: "POST", path: apiKeysPath, query: wait, waitsForGateways: true, counts: creation, joinsDryRun: true, imported: true,
+			serve: a.createAPIKey,
+		},
+		{method: "GET", path: apiKeyPath, cost: httpapi.Cheap, serve: a.getAPIKey},
 		{method: "POST", path: apiKeyPath + "/regenerate", query: wait, waitsForGateways: true, counts: creation, serve: a.regenerateAPIKey},
 		{method: "DELETE", path: apiKeyPath, query: wait, waitsForGateways: true, serve: a.revokeAPIKey},
 	}

@@ -25,12 +25,15 @@ import (
 
 func (a *api) applicationEndpoints() []endpoint {
 	return []endpoint{
-		{method: "POST", path: Path, query: []string{"unowned"}, serve: a.createApplication},
-		{method: "GET", path: Path, query: []string{"limit", "cursor", "search", "suspended"}, serve: a.listApplications},
-		{method: "GET", path: applicationPath, serve: a.getApplication},
-		{method: "PUT", path: applicationPath, serve: a.putApplication},
-		{method: "PATCH", path: applicationPath, serve: a.patchApplication},
-		{method: "DELETE", path: applicationPath, query: []string{"purge"}, serve: a.deleteApplication},
+		{
+			method: "POST", path: Path, query: []string{"unowned"}, joinsDryRun: true, canBeTried: true, imported: true,
+			serve: a.createApplication,
+		},
+		{method: "GET", path: Path, query: []string{"limit", "cursor", "search", "suspended"}, joinsDryRun: true, serve: a.listApplications},
+		{method: "GET", path: applicationPath, cost: httpapi.Cheap, joinsDryRun: true, serve: a.getApplication},
+		{method: "PUT", path: applicationPath, joinsDryRun: true, canBeTried: true, serve: a.putApplication},
+		{method: "PATCH", path: applicationPath, joinsDryRun: true, canBeTried: true, serve: a.patchApplication},
+		{method: "DELETE", path: applicationPath, query: []string{"purge"}, joinsDryRun: true, canBeTried: true, serve: a.deleteApplication},
 		{method: "POST", path: applicationPath + "/accept", serve: a.acceptApplication},
 		{method: "GET", path: applicationPath + "/key-managers", query: []string{"limit", "cursor", "search"}, serve: a.listKeyManagers},
 	}

@@ -15,7 +15,7 @@ import (
 func (a *api) binEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: "/devportal/v1/bin", query: []string{"kind", "limit", "cursor", "search"}, serve: a.listBin},
-		{method: "DELETE", path: "/devportal/v1/bin/{id}", serve: a.purgeEntry},
+		{method: "DELETE", path: "/devportal/v1/bin/{id}", canBeTried: true, serve: a.purgeEntry},
 		{method: "POST", path: applicationPath + "/undelete", query: []string{"entry"}, serve: a.undeleteApplication},
 	}
 }

@@ -85,6 +85,11 @@ type endpoint struct {
 	serve            func(r *request) error
 	formatError      func(error) error // optional
 	errNoToken       error             // optional: the answer to a request with a password, or with no credentials
+
+	cost        httpapi.Cost // see httpapi.Route.Cost
+	joinsDryRun bool         // see httpapi.Route.JoinsDryRun
+	canBeTried  bool         // see httpapi.Route.CanBeTried
+	imported    bool         // imports create records with it, so it has access.OnceParam
 }
 
 // keyManagerTimeout limits requests that call a key manager. Unfinished work is reported as pending.
@@ -116,6 +121,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		}
 		routes = append(routes, httpapi.Route{
 			Method: e.method, Path: e.path, FormerPaths: e.formerPaths, Tenanted: true, Class: httpapi.Admin, Timeout: timeout, NoView: true,
+			Cost: e.cost, JoinsDryRun: e.joinsDryRun, CanBeTried: e.canBeTried,
 			Revokes: e.waitsForGateways && (e.method == "DELETE" || strings.HasSuffix(e.path, "/revoke") ||
 				strings.HasSuffix(e.path, "/end-leaked-secret")),
 			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {

@@ -23,13 +23,13 @@ import (
 func (a *api) keyEndpoints() []endpoint {
 	wait := []string{"wait", "timeout"}
 	return []endpoint{
-		{method: "GET", path: keysPath, serve: a.listKeys},
-		{method: "POST", path: keysPath, callsKeyManager: true, serve: a.generateKey},
+		{method: "GET", path: keysPath, cost: httpapi.Cheap, joinsDryRun: true, serve: a.listKeys},
+		{method: "POST", path: keysPath, callsKeyManager: true, joinsDryRun: true, serve: a.generateKey},
 		{method: "POST", path: keysPath + "/preview", onlyReads: true, counts: noWrite, serve: a.previewKey},
-		{method: "POST", path: applicationPath + "/map-keys", callsKeyManager: true, serve: a.mapKeys},
-		{method: "GET", path: keyPath, serve: a.getKey},
-		{method: "PUT", path: keyPath, callsKeyManager: true, serve: a.putKey},
-		{method: "DELETE", path: keyPath, callsKeyManager: true, serve: a.deleteKey},
+		{method: "POST", path: applicationPath + "/map-keys", callsKeyManager: true, joinsDryRun: true, imported: true, serve: a.mapKeys},
+		{method: "GET", path: keyPath, cost: httpapi.Cheap, serve: a.getKey},
+		{method: "PUT", path: keyPath, callsKeyManager: true, canBeTried: true, serve: a.putKey},
+		{method: "DELETE", path: keyPath, callsKeyManager: true, canBeTried: true, serve: a.deleteKey},
 		{
 			method: "POST", path: keyPath + "/regenerate-secret", query: wait, callsKeyManager: true, waitsForGateways: true,
 			counts: ending, serve: a.regenerateSecret,
@@ -39,8 +39,8 @@ func (a *api) keyEndpoints() []endpoint {
 		{method: "POST", path: keyPath + "/prepare", callsKeyManager: true, serve: a.prepareKey},
 		{method: "POST", path: keyPath + "/clean-up", callsKeyManager: true, counts: ending, serve: a.cleanUp},
 		{method: "POST", path: keyPath + "/token", callsKeyManager: true, serve: a.issueToken},
-		{method: "GET", path: keyPath + "/secrets", callsKeyManager: true, serve: a.listSecrets},
-		{method: "POST", path: keyPath + "/secrets", callsKeyManager: true, serve: a.addSecret},
+		{method: "GET", path: keyPath + "/secrets", callsKeyManager: true, cost: httpapi.Cheap, serve: a.listSecrets},
+		{method: "POST", path: keyPath + "/secrets", callsKeyManager: true, canBeTried: true, serve: a.addSecret},
 		{method: "DELETE", path: keyPath + "/secrets/{secret}", query: []string{"keep"}, callsKeyManager: true, serve: a.dropSecret},
 	}
 }

@@ -6,12 +6,9 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 )
 
-// importedPaths lists where imports create records.
-var importedPaths = []string{Path, apiKeysPath, applicationPath + "/map-keys"}
-
 // withOnce adds access.OnceParam to an endpoint by which imports create records.
 func (a *api) withOnce(e endpoint) endpoint {
-	if e.method != "POST" || !slices.Contains(importedPaths, e.path) {
+	if !e.imported {
 		return e
 	}
 	create := e.serve

@@ -19,12 +19,21 @@ const subscriptionsPath = "/devportal/v1/subscriptions"
 func (a *api) subscriptionEndpoints() []endpoint {
 	ofDeletion := []string{"wait", "timeout", "all_versions"}
 	return []endpoint{
-		{method: "GET", path: subscriptionsPath, query: []string{"application"}, serve: a.listSubscriptions},
-		{method: "POST", path: subscriptionsPath, waitsForGateways: true, serve: a.subscribe},
-		{method: "GET", path: subscriptionsPath + "/{id}", serve: a.getSubscription},
-		{method: "GET", path: subscriptionsPath + "/{id}/usage", query: []string{"by", "key_type"}, serve: a.getSubscriptionUsage},
-		{method: "GET", path: applicationPath + "/open-api-usage", query: []string{"api", "by", "key_type"}, serve: a.listOpenAPIUsage},
-		{method: "DELETE", path: subscriptionsPath + "/{id}", query: ofDeletion, waitsForGateways: true, serve: a.unsubscribe},
+		{method: "GET", path: subscriptionsPath, query: []string{"application"}, joinsDryRun: true, serve: a.listSubscriptions},
+		{method: "POST", path: subscriptionsPath, waitsForGateways: true, joinsDryRun: true, serve: a.subscribe},
+		{method: "GET", path: subscriptionsPath + "/{id}", cost: httpapi.Cheap, joinsDryRun: true, serve: a.getSubscription},
+		{
+			method: "GET", path: subscriptionsPath + "/{id}/usage", query: []string{"by", "key_type"}, cost: httpapi.Lengthy,
+			serve: a.getSubscriptionUsage,
+		},
+		{
+			method: "GET", path: applicationPath + "/open-api-usage", query: []string{"api", "by", "key_type"}, cost: httpapi.Lengthy,
+			serve: a.listOpenAPIUsage,
+		},
+		{
+			method: "DELETE", path: subscriptionsPath + "/{id}", query: ofDeletion, waitsForGateways: true, joinsDryRun: true, canBeTried: true,
+			serve: a.unsubscribe,
+		},
 	}
 }
 

@@ -45,13 +45,13 @@ func (a *api) wso2ApplicationEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: wso2.ApplicationsPath, query: search, serve: a.mountWSO2(wso2.ListApplications)},
 		{method: "POST", path: wso2.ApplicationsPath, serve: a.mountWSO2(wso2.CreateApplication)},
-		{method: "GET", path: application, serve: a.mountWSO2(wso2.GetApplication)},
+		{method: "GET", path: application, cost: httpapi.Cheap, serve: a.mountWSO2(wso2.GetApplication)},
 		{method: "PUT", path: application, serve: a.mountWSO2(wso2.PutApplication)},
 		{method: "DELETE", path: application, serve: a.deleteWSO2Application},
 		{method: "POST", path: application + "/generate-keys", callsKeyManager: true, serve: a.mountWSO2(wso2.GenerateKey)},
 		{method: "POST", path: application + "/map-keys", callsKeyManager: true, serve: a.mountWSO2(wso2.MapKey)},
-		{method: "GET", path: application + "/oauth-keys", serve: a.mountWSO2(wso2.ListKeys)},
-		{method: "GET", path: key, query: group, serve: a.mountWSO2(wso2.GetKey)},
+		{method: "GET", path: application + "/oauth-keys", cost: httpapi.Cheap, serve: a.mountWSO2(wso2.ListKeys)},
+		{method: "GET", path: key, query: group, cost: httpapi.Cheap, serve: a.mountWSO2(wso2.GetKey)},
 		{method: "PUT", path: key, callsKeyManager: true, serve: a.mountWSO2(wso2.PutKey)},
 		{method: "DELETE", path: key, callsKeyManager: true, serve: a.deleteWSO2Key},
 		{
@@ -61,7 +61,7 @@ func (a *api) wso2ApplicationEndpoints() []endpoint {
 		// It also deletes a finished key, as at WSO2.
 		{method: "POST", path: key + "/clean-up", callsKeyManager: true, counts: ending, serve: a.deleteWSO2Key},
 		{method: "POST", path: key + "/generate-token", callsKeyManager: true, serve: a.mountWSO2(wso2.GenerateToken)},
-		{method: "GET", path: key + "/secrets", callsKeyManager: true, serve: a.mountWSO2(wso2.ListSecrets)},
+		{method: "GET", path: key + "/secrets", callsKeyManager: true, cost: httpapi.Cheap, serve: a.mountWSO2(wso2.ListSecrets)},
 		{method: "POST", path: key + "/generate-secret", callsKeyManager: true, serve: a.mountWSO2(wso2.AddSecret)},
 		{
 			method: "POST", path: key + "/revoke-secret", callsKeyManager: true, counts: ending,
@@ -83,10 +83,13 @@ func (a *api) wso2CatalogueEndpoints() []endpoint {
 		{method: "GET", path: wso2.PublisherPath + "/apis/{id}", serve: a.mountWSO2(wso2.GetAPI)},
 		{method: "GET", path: wso2.PublisherPath + "/search", query: search, serve: a.mountWSO2(wso2.ListAPIs)},
 		{method: "GET", path: wso2.DeveloperPath + "/key-managers", serve: a.mountWSO2(wso2.ListOfferedManagers)},
-		{method: "GET", path: wso2.DeveloperPath + "/throttling-policies/application", query: page, serve: a.mountWSO2(wso2.ListApplicationTiers)},
+		{
+			method: "GET", path: wso2.DeveloperPath + "/throttling-policies/application", query: page, cost: httpapi.Cheap,
+			serve: a.mountWSO2(wso2.ListApplicationTiers),
+		},
 		{method: "GET", path: wso2.SubscriptionsPath, query: subscriptionQuery, serve: a.mountWSO2(wso2.ListSubscriptions)},
 		{method: "POST", path: wso2.SubscriptionsPath, serve: a.mountWSO2(wso2.Subscribe)},
-		{method: "GET", path: subscription, serve: a.mountWSO2(wso2.GetSubscription)},
+		{method: "GET", path: subscription, cost: httpapi.Cheap, serve: a.mountWSO2(wso2.GetSubscription)},
 		{method: "PUT", path: subscription, serve: a.mountWSO2(wso2.PutSubscription)},
 		{method: "DELETE", path: subscription, serve: a.mountWSO2(wso2.Unsubscribe)},
 	}

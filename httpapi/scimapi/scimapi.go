@@ -52,32 +52,35 @@ type call struct {
 // Routes returns the SCIM endpoints.
 func Routes(d Deps) []httpapi.Route {
 	routes := []httpapi.Route{
-		d.route("GET", "/ServiceProviderConfig", func(x *call) error {
+		d.route("GET", "/ServiceProviderConfig", httpapi.Cheap, func(x *call) error {
 			return x.write(fasthttp.StatusOK, scim.ServiceProviderConfig(x.BaseURL))
 		}),
-		d.route("GET", "/ResourceTypes", discover(scim.ResourceTypes)),
-		d.route("GET", "/ResourceTypes/{id}", discover(scim.ResourceTypes)),
-		d.route("GET", "/Schemas", discover(scim.Schemas)),
-		d.route("GET", "/Schemas/{id}", discover(scim.Schemas)),
-		d.route("POST", "/.search", search(scim.Users, scim.Groups)),
-		d.routeOfSteps("POST", "/Bulk", refuseUnsupported),
+		d.route("GET", "/ResourceTypes", httpapi.Cheap, discover(scim.ResourceTypes)),
+		d.route("GET", "/ResourceTypes/{id}", httpapi.Cheap, discover(scim.ResourceTypes)),
+		d.route("GET", "/Schemas", httpapi.Cheap, discover(scim.Schemas)),
+		d.route("GET", "/Schemas/{id}", httpapi.Cheap, discover(scim.Schemas)),
+		d.route("POST", "/.search", httpapi.Costly, search(scim.Users, scim.Groups)),
+		d.routeOfSteps("POST", "/Bulk", httpapi.Cheap, refuseUnsupported),
 	}
 	for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
-		routes = append(routes, d.routeOfSteps(method, "/Me", refuseUnsupported))
+		routes = append(routes, d.routeOfSteps(method, "/Me", httpapi.Cheap, refuseUnsupported))
 	}
 
 	for _, k := range []*scim.Kind{scim.Users, scim.Groups} {
-		item := k.Endpoint + "/{id}"
+		item, itemCost := k.Endpoint+"/{id}", httpapi.Cheap
+		if k == scim.Groups { // a group lists its members
+			itemCost = httpapi.Costly
+		}
 		routes = append(routes,
-			d.route("GET", k.Endpoint, search(k)),
-			d.route("POST", k.Endpoint+"/.search", search(k)),
-			d.route("GET", item, func(x *call) error { return x.respond(x.Get(k, x.id)) }),
-			d.route("DELETE", item, func(x *call) error { return x.respondEmpty(x.Delete(x.ctx, k, x.id)) }),
+			d.route("GET", k.Endpoint, httpapi.Costly, search(k)),
+			d.route("POST", k.Endpoint+"/.search", httpapi.Costly, search(k)),
+			d.route("GET", item, itemCost, func(x *call) error { return x.respond(x.Get(k, x.id)) }),
+			d.route("DELETE", item, httpapi.Cheap, func(x *call) error { return x.respondEmpty(x.Delete(x.ctx, k, x.id)) }),
 		)
 		for _, write := range []httpapi.Route{
-			d.route("POST", k.Endpoint, func(x *call) error { return x.respond(x.Create(x.ctx, k, x.body)) }),
-			d.route("PUT", item, func(x *call) error { return x.respond(x.Replace(x.ctx, k, x.id, x.body)) }),
-			d.route("PATCH", item, func(x *call) error { return x.respond(x.Patch(x.ctx, k, x.id, x.body)) }),
+			d.route("POST", k.Endpoint, httpapi.Cheap, func(x *call) error { return x.respond(x.Create(x.ctx, k, x.body)) }),
+			d.route("PUT", item, httpapi.Cheap, func(x *call) error { return x.respond(x.Replace(x.ctx, k, x.id, x.body)) }),
+			d.route("PATCH", item, httpapi.Cheap, func(x *call) error { return x.respond(x.Patch(x.ctx, k, x.id, x.body)) }),
 		} {
 			write.MaxBody = maxBody
 			routes = append(routes, write)
@@ -86,16 +89,16 @@ func Routes(d Deps) []httpapi.Route {
 	return routes
 }
 
-func (d *Deps) route(method, path string, serve func(*call) error) httpapi.Route {
-	return d.routeOfSteps(method, path, (*call).parse, serve)
+func (d *Deps) route(method, path string, cost httpapi.Cost, serve func(*call) error) httpapi.Route {
+	return d.routeOfSteps(method, path, cost, (*call).parse, serve)
 }
 
 // routeOfSteps returns a route that authenticates the source, and then takes the steps until one fails.
-func (d *Deps) routeOfSteps(method, path string, steps ...func(*call) error) httpapi.Route {
+func (d *Deps) routeOfSteps(method, path string, cost httpapi.Cost, steps ...func(*call) error) httpapi.Route {
 	steps = append([]func(*call) error{(*call).authenticate}, steps...)
 	return httpapi.Route{
 		Method: method, Path: scim.BasePath + path, Tenanted: true, Class: httpapi.SCIM, Power: authz.Read, NoView: true,
-		TrailingSlash: !strings.Contains(path, "{"), Timeout: workTimeout + access.MaxReceiptTimeout,
+		TrailingSlash: !strings.Contains(path, "{"), Timeout: workTimeout + access.MaxReceiptTimeout, Cost: cost,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			ctx, cancel := context.WithTimeout(httpapi.Context(c), workTimeout)
 			defer cancel()

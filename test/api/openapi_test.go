@@ -154,6 +154,9 @@ func compareRoutes(t *testing.T, doc *openapi3.T, routes []httpapi.Route) {
 			if i == 0 && documented != r.Tenanted {
 				t.Errorf("%s %s: x-keyraft-tenanted is %v, in the routing table it is %v", r.Method, path, documented, r.Tenanted)
 			}
+			isDryRun := func(p *openapi3.ParameterRef) bool { return strings.HasSuffix(p.Ref, "/DryRun") }
+			assert.Equal(t, r.CanBeTried, slices.ContainsFunc(item.GetOperation(r.Method).Parameters, isDryRun),
+				"%s %s: the route and the document must agree on the parameter dry_run", r.Method, path)
 		}
 	}
 	for path, item := range doc.Paths.Map() {

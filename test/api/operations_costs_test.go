@@ -9,12 +9,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
-func TestEveryReadHasACost(t *testing.T) {
+func TestOnlyRoutesThatWaitForAPlaceAreCostly(t *testing.T) {
 	t.Parallel()
 	for _, route := range apitest.StartDev(t).Routes {
-		if route.Method == "GET" {
-			assert.NotZero(t, route.Cost, "add %s to server/route_costs.go", route.Path)
-		}
 		if route.Cost > httpapi.Cheap {
 			assert.Contains(t, []httpapi.Class{httpapi.Admin, httpapi.SCIM}, route.Class, "%s never waits for a place", route.Path)
 		}
