@@ -83,7 +83,8 @@ export class Follower {
   async verify(token, { jwtVerify, issuer, audience }) {
     if (!jwtVerify || !issuer || !audience) throw new TypeError("verify needs jose's jwtVerify, an issuer and an audience")
     const verifyWithJose = () => jwtVerify(token, this.keys(issuer), { issuer, audience, ...TOLERATED }).catch(toRefusal)
-    const verifyOnce = () => this.#verified.verifyOnce(token, [this.#state.issuersVersion, issuer, audience], verifyWithJose)
+    const verifyOnce = () =>
+      this.#verified.verifyOnce(token, JSON.stringify([this.#state.issuersVersion, issuer, audience]), verifyWithJose)
     const verified = await this.verifyFormer(token, { issuer, audience }) ?? await (isJose(jwtVerify) ? verifyOnce() : verifyWithJose())
     this.check(verified)
     return verified

@@ -1,36 +1,81 @@
 /** @import { VerifiedToken } from '../index.js' */
 import { hash } from 'node:crypto'
 
-const GENERATION = 50_000
+const HASHES = 50_000
+const BUSY_TOKENS = 2000
+const MAX_BUSY_BYTES = 2048
 
 /**
- * Remembers which tokens have passed jose, by their SHA-256 hashes. When the newer of its two sets is full, the older one goes, and
- * with it the tokens that nobody has used since.
+ * A map that forgets. When the newer of its two halves is full, the older one goes, and with it all that nobody has used since.
+ * @template V
  */
+class Generations {
+  /** @type {Map<string, V>} */
+  #newer = new Map()
+  /** @type {Map<string, V>} */
+  #older = new Map()
+  #size
+
+  /** @param {number} size of each half */
+  constructor(size) {
+    this.#size = size
+  }
+
+  /** @param {string} key */
+  get(key) {
+    const recent = this.#newer.get(key)
+    const value = recent ?? this.#older.get(key)
+    if (value && !recent) this.set(key, value)
+    return value
+  }
+
+  /** @param {string} key @param {V} value */
+  set(key, value) {
+    if (this.#newer.size >= this.#size) [this.#newer, this.#older] = [new Map(), this.#newer]
+    this.#newer.set(key, value)
+  }
+}
+
+/** Remembers which tokens have passed jose, by their SHA-256 hashes. Of the busiest it also keeps the claims, which spares the hash. */
 export class VerifiedTokens {
-  /** @type {Set<string>} */
-  #newer = new Set()
-  /** @type {Set<string>} */
-  #older = new Set()
+  /** @type {Generations<true>} */
+  #hashes = new Generations(HASHES)
+  /** @type {Generations<{ terms: string, verified: VerifiedToken }>} */
+  #busy = new Generations(BUSY_TOKENS)
 
   /**
    * Calls `verify`, unless it has accepted this token under the same terms and the token has not expired.
-   * @param {string} token @param {unknown[]} terms all else that the verification depends on
+   * @param {string} token @param {string} terms all else that the verification depends on, as JSON
    * @param {() => Promise<VerifiedToken>} verify
    */
   async verifyOnce(token, terms, verify) {
-    const digest = hash('sha256', JSON.stringify(terms) + token, 'base64')
+    const busy = this.#busy.get(token)
+    if (busy?.terms === terms && isLive(busy.verified)) return copy(busy.verified)
 
-    // Each request gets claims of its own, since its handler may change them.
-    const isRecent = this.#newer.has(digest)
-    const known = isRecent || this.#older.has(digest) ? readUnverified(token) : undefined
-    const verified = known && Date.now() / 1000 < known.payload.exp ? known : await verify()
-    if (isRecent) return verified
+    const digest = hash('sha256', terms + token, 'base64')
+    const known = this.#hashes.get(digest) && readUnverified(token)
+    if (known && isLive(known)) {
+      if (token.length <= MAX_BUSY_BYTES) this.#busy.set(token, { terms, verified: copy(known) })
+      return known
+    }
 
-    if (this.#newer.size >= GENERATION) [this.#newer, this.#older] = [new Set(), this.#newer]
-    this.#newer.add(digest)
+    const verified = await verify()
+    this.#hashes.set(digest, true)
     return verified
   }
+}
+
+const isLive = (/** @type {VerifiedToken} */ { payload }) => Date.now() / 1000 < payload.exp
+
+/**
+ * Each request gets claims of its own, since its handler may change them. structuredClone would cost more than parsing them again.
+ * @template T @param {T} value @returns {T}
+ */
+function copy(value) {
+  if (typeof value !== 'object' || value === null) return value
+  const own = /** @type {any} */ (Array.isArray(value) ? [...value] : { ...value })
+  for (const name in own) if (typeof own[name] === 'object') own[name] = copy(own[name])
+  return own
 }
 
 /** @type {WeakMap<Function, boolean>} */

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { VerifiedTokens } from '../src/verified.js'
 import { page, revocation, start, token } from './nodes.js'
 
@@ -8,7 +10,7 @@ const encode = ({ protectedHeader, payload }) =>
 const signed = { ...token, payload: { ...token.payload, aud: 'orders', roles: ['clerk'] } }
 const text = encode(signed)
 
-/** Starts a follower that has seen the token once. The tests with real services use jose itself. */
+/** Starts a follower that has seen the token twice, and so keeps its claims. The tests with real services use jose itself. */
 async function startWithKnownToken(t) {
   const nodes = await start(t)
   let count = 0
@@ -21,6 +23,7 @@ async function startWithKnownToken(t) {
   }
   const verify = (options, given = text) => nodes.follower.verify(given, { jwtVerify, issuer: 'sts', audience: 'orders', ...options })
   await verify()
+  ;(await verify()).payload.roles.push('first')
   return { ...nodes, verify, countVerifications: () => count, jwtVerify }
 }
 
@@ -76,7 +79,7 @@ test('a wrapper around jose sees each call', async (t) => {
 test('a flood of tokens pushes out only those that are not in use', async () => {
   const tokens = new VerifiedTokens()
   const verified = []
-  const use = (name) => tokens.verifyOnce(`${text}${name}`, [], async () => (verified.push(name), signed))
+  const use = (name) => tokens.verifyOnce(`${text}${name}`, '[]', async () => (verified.push(name), signed))
   await use('idle')
   for (let i = 0; i < 100_000; i++) {
     await use(i)
@@ -84,4 +87,19 @@ test('a flood of tokens pushes out only those that are not in use', async () => 
   }
   await use('idle')
   assert.deepEqual(verified.filter((name) => typeof name === 'string'), ['idle', 'busy', 'idle'])
+})
+
+test('a flood of tokens that each come twice stays within the stated memory', async () => {
+  setFlagsFromString('--expose-gc')
+  const measure = () => (runInNewContext('gc')(), process.memoryUsage().heapUsed)
+  const tokens = new VerifiedTokens()
+  const before = measure()
+  for (let i = 0; i < 100_000; i++) {
+    const payload = { ...signed.payload, jti: String(i), groups: Array.from({ length: i < 96_000 ? 0 : 70 }, (_, n) => `group-${i}-${n}`) }
+    const given = encode({ ...signed, payload })
+    await tokens.verifyOnce(given, '[]', async () => signed)
+    await tokens.verifyOnce(given, '[]', assert.fail)
+  }
+  assert.ok(measure() - before < 40e6)
+  assert.ok(tokens)
 })

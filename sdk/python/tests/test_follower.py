@@ -292,6 +292,20 @@ def test_a_websocket_takes_no_message_after_a_revocation(client, nodes):
     assert received == ["before"]
 
 
+def test_silent_websockets_close_after_a_revocation(client, nodes):
+    @client.app.websocket("/")
+    async def listen(socket: WebSocket):
+        await socket.accept()
+        await socket.receive()
+
+    with client.websocket_connect("/") as first, client.websocket_connect("/") as second:
+        nodes.answer(REVOKED)
+        for socket in (first, second):
+            with pytest.raises(WebSocketDisconnect) as closed:
+                socket.receive_text()
+            assert closed.value.code == 1008
+
+
 @pytest.mark.parametrize("size", [44, 65, 87])
 def test_a_token_with_mldsa_verifies(nodes, size):
     private = getattr(mldsa, f"MLDSA{size}PrivateKey").generate()

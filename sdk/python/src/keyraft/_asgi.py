@@ -1,8 +1,9 @@
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import Context, ContextVar, copy_context
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from starlette.datastructures import Headers
 from starlette.responses import JSONResponse
@@ -46,13 +47,39 @@ async def authenticate(token: str, **expected: str) -> dict[str, Any]:
     return await exchange.authenticate(token, **expected)
 
 
+class _Unwatched:
+    """The open requests of one event loop that have no watcher yet. Most end within a second, and then cost no task or timer."""
+
+    def __init__(self) -> None:
+        self._exchanges: dict[_Exchange, Context] = {}
+        self._has_timer = False
+
+    def add(self, exchange: _Exchange) -> None:
+        self._exchanges[exchange] = copy_context()
+        if not self._has_timer:
+            self._has_timer = True
+            asyncio.get_running_loop().call_later(1, self._start_watchers)
+
+    def discard(self, exchange: _Exchange) -> None:
+        self._exchanges.pop(exchange, None)
+
+    def _start_watchers(self) -> None:
+        exchanges, self._exchanges, self._has_timer = self._exchanges, {}, False
+        for exchange, context in exchanges.items():
+            context.run(exchange.start_watching)
+
+
+_unwatched: WeakKeyDictionary[asyncio.AbstractEventLoop, _Unwatched] = WeakKeyDictionary()
+
+
 class _Exchange:
     """Checks the token at every message of one request. To the application, a refusal looks as if the client had left."""
 
     def __init__(self, middleware: FollowerMiddleware, scope: Scope, receive: Receive, send: Send) -> None:
         self._middleware, self._scope, self._receive, self._send = middleware, scope, receive, send
         self._token: Token | None = None
-        self._watcher: asyncio.TimerHandle | asyncio.Task[None] | None = None
+        self._waits_in: _Unwatched | None = None
+        self._watcher: asyncio.Task[None] | None = None
         self._checked_at: object = None  # the follower's revision
         self._headers: list[tuple[bytes, bytes]] | None = None  # of the HTTP response, once it has begun
         self._refused = self._finished = False
@@ -69,6 +96,8 @@ class _Exchange:
             log.debug("a request has ended with its token", exc_info=True)
         finally:
             _current.reset(previous)
+            if self._waits_in:
+                self._waits_in.discard(self)
             if self._watcher:
                 self._watcher.cancel()
 
@@ -82,11 +111,13 @@ class _Exchange:
             verified = follower.verify(token, issuer=issuer, audience=audience)
         self._token, self._checked_at = verified, revision
 
-        # Most requests end within a second, and a timer costs them less than a task.
-        self._watcher = self._watcher or asyncio.get_running_loop().call_later(1, self._start_watching)
+        if not self._waits_in:
+            loop = asyncio.get_running_loop()
+            self._waits_in = _unwatched.get(loop) or _unwatched.setdefault(loop, _Unwatched())
+            self._waits_in.add(self)
         return dict(self._token.claims)
 
-    def _start_watching(self) -> None:
+    def start_watching(self) -> None:
         self._watcher = asyncio.create_task(self._close_when_refused())
 
     async def _close_when_refused(self) -> None:
