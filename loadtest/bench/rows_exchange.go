@@ -83,6 +83,12 @@ func (s *testbed) prepareThirdExchange(name string, signedAt targetRole) func(co
 			return nil, err
 		}
 
+		// The hash of her password leaves much garbage, so she signs in only once.
+		second, err := chain.prepareSecondExchange(ctx, three.c.Nodes[0].API)
+		if err != nil {
+			return nil, err
+		}
+
 		return func(ctx context.Context) (loadgen.Metrics, error) {
 			nodes, err := three.orderNodes(ctx, atLeader)
 			if err != nil {
@@ -90,18 +96,16 @@ func (s *testbed) prepareThirdExchange(name string, signedAt targetRole) func(co
 			}
 			servers := three.serversOf(nodes...)
 			if signedAt == atLeader {
-				return s.measureThirdExchange(ctx, chain, servers[0], servers[0])
+				return s.measureThirdExchange(ctx, chain, second, servers[0], servers[0])
 			}
-			return s.measureThirdExchange(ctx, chain, servers[1], servers[0])
+			return s.measureThirdExchange(ctx, chain, second, servers[1], servers[0])
 		}, nil
 	}
 }
 
-func (s *testbed) measureThirdExchange(ctx context.Context, chain exchangeChain, signer, v *runningServer) (loadgen.Metrics, error) {
-	second, err := chain.prepareSecondExchange(ctx, signer.api)
-	if err != nil {
-		return nil, err
-	}
+func (s *testbed) measureThirdExchange(
+	ctx context.Context, chain exchangeChain, second loadgen.Request, signer, v *runningServer,
+) (loadgen.Metrics, error) {
 	checker, err := newJWTChecker(ctx, v.api)
 	if err != nil {
 		return nil, err
@@ -125,11 +129,17 @@ func (s *testbed) measureThirdExchange(ctx context.Context, chain exchangeChain,
 	third := s.newTraffic(v, func(n uint64) loadgen.Request {
 		return loadgen.Request{Path: tokenPath, Header: header, Body: forms[n], Check: isForLast}
 	})
-	warmup := count / 10
-	if err := third.send(ctx, warmup); err != nil {
+	workers, err := third.NewWorkers(ctx, third.connections) // outside the measurement, as in the other benchmarks
+	if err != nil {
 		return nil, err
 	}
-	cpu, elapsed, err := measureCPU(func() error { return third.send(ctx, count-warmup) }, third.pid)
+	defer closeWorkers(workers)
+
+	warmup := count / 4
+	if err := third.sendBy(ctx, workers, warmup); err != nil {
+		return nil, err
+	}
+	cpu, elapsed, err := measureCPU(func() error { return third.sendBy(ctx, workers, count-warmup) }, third.pid)
 	measured := float64(count - warmup)
 	return loadgen.Metrics{"cpu_us": float64(cpu.Microseconds()) / measured, "rate": measured / elapsed.Seconds()}, err
 }

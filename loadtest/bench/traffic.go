@@ -62,6 +62,11 @@ func (t *traffic) send(ctx context.Context, count uint64) error {
 		return err
 	}
 	defer closeWorkers(workers)
+	return t.sendBy(ctx, workers, count)
+}
+
+// sendBy is send on connections that are open already.
+func (t *traffic) sendBy(ctx context.Context, workers []loadgen.Worker, count uint64) error {
 	var begun atomic.Uint64
 	return t.sendWhile(ctx, workers, func() bool { return begun.Add(1) <= count })
 }
