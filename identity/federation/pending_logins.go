@@ -127,13 +127,12 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 // checkNotOutdated refuses a login if those of its person were ended here after it began, if a later login has said otherwise
 // about her, or if it would undo a later change of her account. She may have held the provider's answer back.
 func (l *Broker) checkNotOutdated(ctx context.Context, v *state.View, a *ExternalLogin) error {
-	person := l.mapUser(a)
 	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
 	if err != nil {
 		return err
 	}
 	if len(accounts) == 0 {
-		former, err := identity.FormerAccount(v, person)
+		former, err := identity.FormerAccount(v, l.mapUser(a))
 		if err != nil {
 			return err
 		}

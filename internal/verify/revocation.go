@@ -85,13 +85,25 @@ const MaxDerivedFrom = 64
 func (c *Claims) InheritTargets(source *Claims) {
 	const usualGrowth = 16 // by the source's own claims, and by what the new token rests on
 	c.DerivedFrom = slices.Grow(c.DerivedFrom, len(source.DerivedFrom)+usualGrowth)
-	ForEachTarget(source, func(kind, target string) bool {
-		switch kind {
-		case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession, KindKey, KindAPIKey:
+	forEachOwnTarget(source, func(kind, target string) bool {
+		if isInherited(kind) {
 			c.AddTarget(kind, target)
 		}
 		return true
 	})
+	for _, entry := range source.DerivedFrom {
+		if kind, target, _ := strings.Cut(entry, ":"); target != "" && isInherited(kind) && !c.hasTarget(kind, target) {
+			c.DerivedFrom = append(c.DerivedFrom, entry)
+		}
+	}
+}
+
+func isInherited(kind string) bool {
+	switch kind {
+	case KindToken, KindGrant, KindClient, KindSubject, KindApplication, KindSession, KindKey, KindAPIKey:
+		return true
+	}
+	return false
 }
 
 // AddTarget makes a revocation of target also apply to c. It extends c.DerivedFrom, unless a claim names the
@@ -151,20 +163,28 @@ func (c *Claims) revocationTarget(kind string) string {
 // ForEachTarget calls fn for each value by which the token can be revoked, such as its client ID or subject.
 // It stops when fn returns false. It does not allocate.
 func ForEachTarget(c *Claims, fn func(kind, target string) bool) {
-	for _, kind := range [...]string{
-		KindToken, KindGrant, KindRoot, KindClient, KindSubject, KindApplication, KindKeyManager, KindKey,
-	} {
-		target := c.revocationTarget(kind)
-		if target != "" && !fn(kind, target) {
-			return
-		}
-		if ancestor := c.inheritedTarget(kind); ancestor != "" && ancestor != target && !fn(kind, ancestor) {
-			return
-		}
+	if !forEachOwnTarget(c, fn) {
+		return
 	}
 	for _, source := range c.DerivedFrom {
 		if kind, target, _ := strings.Cut(source, ":"); target != "" && !fn(kind, target) {
 			return
 		}
 	}
+}
+
+// forEachOwnTarget is ForEachTarget without derived_from. It returns false if fn has.
+func forEachOwnTarget(c *Claims, fn func(kind, target string) bool) bool {
+	for _, kind := range [...]string{
+		KindToken, KindGrant, KindRoot, KindClient, KindSubject, KindApplication, KindKeyManager, KindKey,
+	} {
+		target := c.revocationTarget(kind)
+		if target != "" && !fn(kind, target) {
+			return false
+		}
+		if ancestor := c.inheritedTarget(kind); ancestor != "" && ancestor != target && !fn(kind, ancestor) {
+			return false
+		}
+	}
+	return true
 }
