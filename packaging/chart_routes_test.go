@@ -10,7 +10,7 @@ import (
 )
 
 // gatewayAPIModule has the custom resource definitions of the Gateway API.
-const gatewayAPIModule = "sigs.k8s.io/gateway-api@v1.6.3"
+const gatewayAPIModule = "sigs.k8s.io/gateway-api@v1.7.1"
 
 // loadGatewayAPISchemas returns the schemas of version v1 by kind, changed so that they also refuse unknown fields.
 func loadGatewayAPISchemas(t *testing.T) map[string]*jsonschema.Schema {

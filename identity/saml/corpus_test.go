@@ -87,8 +87,8 @@ func TestWritersOfTheCorpus(t *testing.T) {
 	}
 	writers := must(filepath.Abs("testdata/writers"))(t)
 	tools := testsuite.InstallOnce(t, `cp "$WRITERS/pom.xml" .; mvn -q -B `+testjava.CopyJars+`
-		python3 -m pip install -q --target python signxml==5.2.0 xmlsec==1.3.18 lxml==6.2.1
-		npm install --ignore-scripts --no-audit --no-fund --prefix . xml-crypto@6.4.0 saml@4.0.0
+		python3 -m pip install -q --target python signxml==5.6.3 xmlsec==1.3.18 lxml==6.2.1
+		npm install --ignore-scripts --no-audit --no-fund --prefix . xml-crypto@6.5.2 saml@4.0.0
 		# `+testjava.HashSources(t, writers+"/pom.xml"), "WRITERS="+writers, "MAVEN_OPTS="+testjava.QuickJVM)
 	folder := t.TempDir()
 	if *update {

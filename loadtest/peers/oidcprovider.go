@@ -14,7 +14,7 @@ func newOIDCProvider() *Peer {
 	return &Peer{
 		Name:       "oidc-provider",
 		Title:      "oidc-provider (Node.js)",
-		Version:    "9.13.3",
+		Version:    "9.18.0",
 		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Opaque, Introspect, Login, Refresh},
 		Warmup:     5 * time.Second,
 		programs:   []string{"node", "npm", "taskset"},

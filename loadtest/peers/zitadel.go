@@ -16,7 +16,7 @@ func newZitadel() *Peer {
 	return &Peer{
 		Name:       "zitadel-oidc",
 		Title:      "zitadel/oidc example (Go)",
-		Version:    "3.51.17",
+		Version:    "3.57.3",
 		Workloads:  []Workload{JWTES256, Opaque, Introspect},
 		Warmup:     time.Second,
 		programs:   []string{"go", "taskset"},

@@ -106,7 +106,7 @@ func TestSCIMPassesOutsideTesters(t *testing.T) {
 	}
 	run(testsuite.Program(t, "python3", "python3-venv"), "-m", "venv", venv)
 	run(filepath.Join(venv, "bin/pip"), "install", "--no-compile",
-		"scim2-cli==0.6.0", "scim2-tester==0.6.5", "scim2-client==0.14.1", "scim2-models==0.12.4", "scim-sanity==0.7.4")
+		"scim2-cli==0.6.0", "scim2-tester==0.6.5", "scim2-client==0.14.1", "scim2-models==0.12.7", "scim-sanity==0.7.4")
 	report := run(filepath.Join(venv, "bin/scim2"), "--url", s.BaseURL, "test")
 	assert.Greater(t, strings.Count(report, "SUCCESS"), 300, report)
 	t.Logf("scim2 test: %d successes", strings.Count(report, "SUCCESS"))

@@ -228,7 +228,7 @@ func TestTheLibrariesOfWSO2sBackendsAcceptTheJWT(t *testing.T) {
 	testsuite.Program(t, "python3", "python3-venv")
 
 	dir := testsuite.InstallOnce(t, `npm init -y && npm install --save-exact --no-audit byu-jwt@3.1.2
-		python3 -m venv . && bin/pip install --no-compile cryptography==51.0.1 PyJWT==2.15.1`)
+		python3 -m venv . && bin/pip install --no-compile cryptography==51.0.1 PyJWT==2.16.0`)
 
 	f := newMCPFixture(t)
 	for caller, jwt := range f.collectAssertions(t) {

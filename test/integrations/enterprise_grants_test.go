@@ -159,7 +159,7 @@ func TestGuideNTLM(t *testing.T) {
 	testsuite.Join(t, "directories")
 	g := openPage(t, userGuides+"ntlm.md")
 	g.requireDebian("samba", "winbind", "gss-ntlmssp", "python3-gssapi")
-	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . pyspnego==0.13.0 requests==2.32.3"))
+	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . pyspnego==0.13.0 requests==2.34.2"))
 	d := testpeer.StartSamba(t)
 	g.replace("CORP", d.Name)
 	g.replace("/usr/bin/ntlm_auth", strings.Join(d.NTLMAuthCommand(t), ", "))

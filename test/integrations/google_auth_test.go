@@ -14,10 +14,10 @@ import (
 
 func TestGuideGoogleAuth(t *testing.T) {
 	testsuite.Join(t, "platforms")
-	const version = "2.63.7"
+	const version = "2.63.9"
 	g := openGuide(t, "google-auth", 8080)
 	g.setVersion(version)
-	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . requests==2.32.5 google-auth=="+version))
+	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . requests==2.34.2 google-auth=="+version))
 	g.startKeyraft()
 	g.writeFile("sign.py", `import os, sys, time
 from google.auth import crypt, jwt

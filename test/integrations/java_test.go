@@ -219,7 +219,7 @@ func TestGuideQuarkus(t *testing.T) {
 func TestGuideNimbus(t *testing.T) {
 	testsuite.Join(t, "guides")
 	g := openGuide(t, "nimbus")
-	project := g.buildMaven("nimbus", "11.39", testjava.CopyJars)
+	project := g.buildMaven("nimbus", "11.39.1", testjava.CopyJars)
 	g.startKeyraft()
 	g.run("Set up Keyraft")
 	g.runScript(`ln -s ` + project + `/lib lib; javac -proc:none -cp "lib/*" -d . ` + project + `/Checks.java`)

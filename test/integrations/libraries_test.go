@@ -39,7 +39,7 @@ func TestGuideExpress(t *testing.T) {
 func TestGuideFastAPI(t *testing.T) {
 	testsuite.Join(t, "guides")
 	g := openGuide(t, "fastapi", 8080)
-	g.setVersion("0.169.1")
+	g.setVersion("0.173.0")
 	g.requireProgram("python3")
 	g.checkTokens(g.startFollowingAPI())
 }

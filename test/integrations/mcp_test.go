@@ -53,7 +53,7 @@ func TestGuideMCPGo(t *testing.T) {
 func TestGuideFastMCP(t *testing.T) {
 	testsuite.Join(t, "platforms")
 	g := openGuide(t, "fastmcp", 3000, 8080)
-	g.setVersion("4.2.11")
+	g.setVersion("4.2.13")
 	g.installPythonMCP()
 	g.setenv("FASTMCP_CHECK_FOR_UPDATES", "off")
 	_, gateway := g.startMCPServer()
@@ -86,7 +86,7 @@ func TestGuideFastMCP(t *testing.T) {
 }
 
 func (g *guide) installPythonMCP() {
-	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --no-compile --target . mcp==2.4.1 fastmcp==4.2.11"))
+	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --no-compile --target . mcp==2.4.1 fastmcp==4.2.13"))
 	g.setenv("PYTHONUNBUFFERED", "1")
 	g.setenv("BROWSER", "echo") // so that mcpClient sees the address
 }

@@ -16,7 +16,7 @@ func TestGuideMinIO(t *testing.T) {
 	g := openGuide(t, "minio", 9000)
 	g.requireProgram("openssl")
 	g.installConda("minio-server", "2025.01.20.14.49.07")
-	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . minio==7.2.15 requests==2.32.3"))
+	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . minio==7.2.20 requests==2.34.2"))
 	g.setenv("HOME", g.dir)
 	g.startKeyraft()
 	g.run("Set up Keyraft")

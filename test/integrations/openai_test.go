@@ -28,7 +28,7 @@ func (g *guide) startHealthy(heading string, port int, path string) *proc.Proces
 // startLlama follows the page for llama.cpp until the gateway is ready, and returns the model's server.
 func (g *guide) startLlama() *proc.Process {
 	g.installConda("llama.cpp", "9222=cpu_mkl_h261e0c4_0")
-	const packages = "openai==3.76.1 anthropic==2.25.0 gguf==0.19.0"
+	const packages = "openai==3.80.0 anthropic==2.25.0 gguf==0.19.0"
 	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --no-compile --target . "+packages))
 	g.setenv("LLAMA_ARG_THREADS", "1") // several threads spin while they wait for each other on a busy machine
 	g.setenv("LLAMA_ARG_EMBEDDINGS", "true")
@@ -73,7 +73,7 @@ func TestGuideModels(t *testing.T) {
 func TestGuideOpenAI(t *testing.T) {
 	testsuite.Join(t, "platforms")
 	g := openGuide(t, "openai", 8000, 8080)
-	g.setVersion("3.76.1, 2.25.0, b9222")
+	g.setVersion("3.80.0, 2.25.0, b9222")
 	model := g.startLlama()
 	const answer = "^[a-z]{20}$"
 

@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-const pythonFrameworks = "django==5.2.20 djangorestframework==3.18.3 gunicorn==27.0.1 fastapi==0.170.12 uvicorn==0.59.0"
+const pythonFrameworks = "django==6.1.4 djangorestframework==3.18.4 gunicorn==27.0.1 fastapi==0.173.0 uvicorn==1.0.0"
 
 // startFrameworks starts a backend in each framework, with the settings of the page.
 func (g *guide) startFrameworks() {

@@ -21,8 +21,8 @@ func TestGuideRabbitMQ(t *testing.T) {
 	g.requireProgram("openssl")
 	g.installConda("rabbitmq-server", "4.2.5")
 	g.requireDebian("chromium")
-	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . pika==1.3.2"))
-	playwright := g.installOnce("npm", "npm install --silent --prefix . playwright-core@1.65.1")
+	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --target . pika==1.5.2"))
+	playwright := g.installOnce("npm", "npm install --silent --prefix . playwright-core@1.66.1")
 
 	g.runScript(`key="-newkey rsa:2048 -nodes -days 2"
 		openssl req -x509 $key -subj /CN=ca -keyout ca.key -out ca.pem

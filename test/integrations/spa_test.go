@@ -79,7 +79,7 @@ func TestGuideSinglePageApplications(t *testing.T) {
 	g := openGuide(t, "single-page-applications", 5173, 3000, 8080)
 	g.setVersion("oidc-client-ts 3.5.0")
 	g.requireProgram("chromium")
-	modules := g.installOnce("npm", "npm install --prefix . --no-audit --no-fund oidc-client-ts@3.5.0 playwright-core@1.65.1")
+	modules := g.installOnce("npm", "npm install --prefix . --no-audit --no-fund oidc-client-ts@3.5.0 playwright-core@1.66.1")
 	require.NoError(t, os.Symlink(filepath.Join(modules, "node_modules"), filepath.Join(g.dir, "node_modules")))
 
 	g.startKeyraft()

@@ -34,8 +34,8 @@ var (
 	}
 	pip = &ecosystem{
 		name: "python",
-		frameworks: `python3 -m venv . && bin/pip install --no-compile PyJWT==2.16.0 cryptography==51.0.1 fastapi==0.171.0 fastmcp==4.2.12 \
-			uvicorn==0.59.1 websockets==17.4 gunicorn==27.0.1 gevent==26.9.0 mypy==2.5.0 pytest==9.2.0`,
+		frameworks: `python3 -m venv . && bin/pip install --no-compile PyJWT==2.16.0 cryptography==51.0.1 fastapi==0.173.0 fastmcp==4.2.13 \
+			uvicorn==1.0.0 websockets==17.4 gunicorn==27.0.1 gevent==26.9.0 mypy==2.5.0 pytest==9.2.0`,
 		library: `bin/pip install "$SDK"`,
 	}
 )

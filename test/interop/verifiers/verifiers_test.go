@@ -35,8 +35,8 @@ var ecosystems = []struct{ name, install, run string }{
 	{
 		name: "Go",
 		install: `cp "$SOURCES"/go/* . && go mod init verifiers
-			go get github.com/go-jose/go-jose/v4@v4.1.9 github.com/coreos/go-oidc/v3@v3.22.0 github.com/lestrrat-go/jwx/v3@v3.5.1 \
-				github.com/lestrrat-go/jwx/v4@v4.7.1 github.com/golang-jwt/jwt/v5@v5.4.0 github.com/MicahParks/keyfunc/v3@v3.9.2
+			go get github.com/go-jose/go-jose/v4@v4.1.9 github.com/coreos/go-oidc/v3@v3.22.0 github.com/lestrrat-go/jwx/v3@v3.8.0 \
+				github.com/lestrrat-go/jwx/v4@v4.11.0 github.com/golang-jwt/jwt/v5@v5.5.0 github.com/MicahParks/keyfunc/v3@v3.9.2
 			go build -mod=mod -o verify .`,
 		run: `./verify < "$CASES"`,
 	},
@@ -48,14 +48,14 @@ var ecosystems = []struct{ name, install, run string }{
 	{
 		name: "Node",
 		install: `cp "$SOURCES"/node/* . && npm init -y
-			npm install --save-exact --no-audit jose@6.3.1 jsonwebtoken@9.0.3 jwks-rsa@4.1.0 fast-jwt@6.3.8 aws-jwt-verify@5.2.1`,
+			npm install --save-exact --no-audit jose@6.3.3 jsonwebtoken@9.0.3 jwks-rsa@4.1.0 fast-jwt@6.4.1 aws-jwt-verify@5.2.1`,
 		run: `node verify.mjs < "$CASES"`,
 	},
 	{
 		name: "Python",
 		// Tink has no build for Python 3.15 yet.
 		install: `cp -r "$SOURCES"/python/. . && "python$(cat .python-version)" -m venv .
-			bin/pip install --no-compile cryptography==51.0.1 PyJWT==2.15.1 python-jose==3.5.0 joserfc==1.8.0 jwcrypto==1.6.4 \
+			bin/pip install --no-compile cryptography==51.0.1 PyJWT==2.16.0 python-jose==3.5.0 joserfc==1.8.0 jwcrypto==1.6.4 \
 				Authlib==1.10.0 jwskate==0.13.0 tink==1.16.1`,
 		run: `bin/python verify.py < "$CASES"`,
 	},

@@ -18,7 +18,7 @@ import (
 
 // The versions that Install downloads.
 const (
-	SpringVersion = "4.2.0"
+	SpringVersion = "4.2.1"
 	KafkaVersion  = "4.2.0"
 )
 

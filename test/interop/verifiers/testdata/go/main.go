@@ -39,21 +39,21 @@ var libraries = map[string]library{
 		_, err := oidc.NewRemoteKeySet(context.Background(), url).VerifySignature(context.Background(), token)
 		return err
 	},
-	"golang-jwt 5.4.0 with keyfunc 3.9.2": func(url string, _ []byte, token string) error {
+	"golang-jwt 5.5.0 with keyfunc 3.9.2": func(url string, _ []byte, token string) error {
 		keys, err := keyfunc.NewDefault([]string{url})
 		if err == nil {
 			_, err = golangjwt.Parse(token, keys.Keyfunc)
 		}
 		return err
 	},
-	"jwx 3.5.1": func(_ string, set []byte, token string) error {
+	"jwx 3.8.0": func(_ string, set []byte, token string) error {
 		keys, err := jwk.Parse(set)
 		if err == nil {
 			_, err = jwt.ParseString(token, jwt.WithKeySet(keys))
 		}
 		return err
 	},
-	"jwx 4.7.1": func(_ string, set []byte, token string) error {
+	"jwx 4.11.0": func(_ string, set []byte, token string) error {
 		keys, err := jwk4.Parse(set)
 		if err == nil {
 			_, err = jwt4.ParseString(token, jwt4.WithKeySet(keys))

@@ -78,10 +78,10 @@ public class Verify {
     public static void main(String[] args) throws Exception {
         JwtSignatureConfig.register();
         var cases = new BufferedReader(new InputStreamReader(System.in)).lines().toList();
-        report("Nimbus 10.11.1, `DefaultJWTProcessor`", Verify::withNimbus, cases);
+        report("Nimbus 11.0, `DefaultJWTProcessor`", Verify::withNimbus, cases);
         report("jose4j 0.9.7", Verify::withJose4j, cases);
         report("jjwt 0.13.0", Verify::withJjwt, cases);
-        report("java-jwt 4.5.0 with jwks-rsa 0.24.2", Verify::withAuth0, cases);
+        report("java-jwt 4.6.2 with jwks-rsa 0.24.3", Verify::withAuth0, cases);
         report("Tink 1.24.0", Verify::withTink, cases);
     }
 }

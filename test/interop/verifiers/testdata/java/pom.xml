@@ -4,12 +4,12 @@
   <artifactId>verifiers</artifactId>
   <version>1</version>
   <dependencies>
-    <dependency><groupId>com.nimbusds</groupId><artifactId>nimbus-jose-jwt</artifactId><version>10.11.1</version></dependency>
+    <dependency><groupId>com.nimbusds</groupId><artifactId>nimbus-jose-jwt</artifactId><version>11.0</version></dependency>
     <dependency><groupId>org.bitbucket.b_c</groupId><artifactId>jose4j</artifactId><version>0.9.7</version></dependency>
     <dependency><groupId>io.jsonwebtoken</groupId><artifactId>jjwt-impl</artifactId><version>0.13.0</version></dependency>
     <dependency><groupId>io.jsonwebtoken</groupId><artifactId>jjwt-gson</artifactId><version>0.13.0</version></dependency>
-    <dependency><groupId>com.auth0</groupId><artifactId>jwks-rsa</artifactId><version>0.24.2</version></dependency>
-    <dependency><groupId>com.auth0</groupId><artifactId>java-jwt</artifactId><version>4.5.0</version></dependency>
+    <dependency><groupId>com.auth0</groupId><artifactId>jwks-rsa</artifactId><version>0.24.3</version></dependency>
+    <dependency><groupId>com.auth0</groupId><artifactId>java-jwt</artifactId><version>4.6.2</version></dependency>
     <dependency><groupId>com.google.crypto.tink</groupId><artifactId>tink</artifactId><version>1.24.0</version></dependency>
   </dependencies>
 </project>

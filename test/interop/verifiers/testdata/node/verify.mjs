@@ -11,11 +11,11 @@ const fetchSet = async (url) => (await fetch(url)).json()
 const kidOf = (token) => jose.decodeProtectedHeader(token).kid
 
 const libraries = {
-  'jose 6.3.1': (url, token) => jose.jwtVerify(token, jose.createRemoteJWKSet(new URL(url))),
+  'jose 6.3.3': (url, token) => jose.jwtVerify(token, jose.createRemoteJWKSet(new URL(url))),
   async 'jsonwebtoken 9.0.3 with jwks-rsa 4.1.0'(url, token) {
     jsonwebtoken.verify(token, (await jwksRsa({ jwksUri: url }).getSigningKey(kidOf(token))).getPublicKey())
   },
-  async 'fast-jwt 6.3.8, given one key'(url, token) {
+  async 'fast-jwt 6.4.1, given one key'(url, token) {
     const key = (await fetchSet(url)).keys.find(({ kid }) => kid === kidOf(token))
     const algorithms = [key.alg]
     createVerifier({ key: createPublicKey({ key, format: 'jwk' }).export({ type: 'spki', format: 'pem' }), algorithms })(token)

@@ -65,7 +65,7 @@ def accepts(name, verify, url, token):
 
 cases = [line.split() for line in sys.stdin]
 for name, verify in {
-    "PyJWT 2.15.1": with_pyjwt, "python-jose 3.5.0": with_python_jose, "joserfc 1.8.0": with_joserfc,
+    "PyJWT 2.16.0": with_pyjwt, "python-jose 3.5.0": with_python_jose, "joserfc 1.8.0": with_joserfc,
     "jwcrypto 1.6.4": with_jwcrypto, "authlib.jose 1.10.0": with_authlib, "jwskate 0.13.0": with_jwskate, "Tink 1.16.1": with_tink,
 }.items():
     print(name, "".join(accepts(name, verify, *case) for case in cases), sep="\t")
