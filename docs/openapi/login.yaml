@@ -41,6 +41,17 @@ x-errors:
     <<: *page-errors
     '413': {$ref: 'common.yaml#/components/responses/H413'}
     '415': {$ref: 'common.yaml#/components/responses/H415'}
+x-operations:
+  form-address: &form-address
+    tags: [Login]
+    summary: Open the address that this form has left in the browser
+    x-keyraft-tenanted: true
+    security: []
+    responses:
+      '303':
+        description: Redirect to the login whose form was last refused here, or else to the account page
+        headers: *location
+      <<: *page-errors
 paths:
   /device:
     get:
@@ -517,6 +528,7 @@ paths:
             application/samlmetadata+xml: {schema: {type: string}}
         <<: *page-errors
   /saml/acs:
+    get: {<<: *form-address, operationId: reopenSamlResponse}
     post:
       operationId: consumeSamlResponse
       tags: [Login]
@@ -625,6 +637,7 @@ paths:
         '303': {$ref: '#/components/responses/ToNextStep'}
         <<: *form-errors
   /login:
+    get: {<<: *form-address, operationId: reopenLogin}
     post:
       operationId: login
       tags: [Login]
@@ -649,6 +662,7 @@ paths:
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
         <<: *form-errors
   /login/password:
+    get: {<<: *form-address, operationId: reopenNewPassword}
     post:
       operationId: newPassword
       tags: [Login]
@@ -775,6 +789,7 @@ paths:
           headers: *location
         <<: *form-errors
   /consent:
+    get: {<<: *form-address, operationId: reopenConsent}
     post:
       operationId: consent
       tags: [Login]
@@ -800,6 +815,7 @@ paths:
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
         <<: *form-errors
   /passkey:
+    get: {<<: *form-address, operationId: reopenPasskeyLogin}
     post:
       operationId: passkeyLogin
       tags: [Login]
@@ -822,6 +838,7 @@ paths:
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
         <<: *form-errors
   /factor:
+    get: {<<: *form-address, operationId: reopenSecondFactor}
     post:
       operationId: secondFactor
       tags: [Login]
@@ -846,6 +863,7 @@ paths:
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
         <<: *form-errors
   /factor/setup:
+    get: {<<: *form-address, operationId: reopenFactorSetUp}
     post:
       operationId: setUpFactor
       tags: [Login]
@@ -887,6 +905,7 @@ paths:
         '200': {$ref: '#/components/responses/RequestedPage'}
         <<: *page-errors
   /account/sessions:
+    get: {<<: *form-address, operationId: reopenAccountSessions}
     post:
       operationId: accountSessions
       tags: [Login]
@@ -912,6 +931,7 @@ paths:
         '303': {$ref: '#/components/responses/ToAccountPage'}
         <<: *form-errors
   /account/consents:
+    get: {<<: *form-address, operationId: reopenAccountConsents}
     post:
       operationId: accountConsents
       tags: [Login]
@@ -1513,6 +1533,7 @@ paths:
         '405': {$ref: 'common.yaml#/components/responses/H405'}
         '500': {$ref: 'common.yaml#/components/responses/H500'}
   /account/agents:
+    get: {<<: *form-address, operationId: reopenAccountAgents}
     post:
       operationId: accountAgents
       tags: [Login]

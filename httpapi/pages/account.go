@@ -170,6 +170,10 @@ func responded(err error) error {
 	return errResponded
 }
 
+// errOtherLogin refuses a form without the session's token. A page that is older than a change of the password has such a form.
+var errOtherLogin = oauth.AccessDenied.With("this form lacks the token of the present login, so nothing was changed; open the page again").
+	ShownAs("refusal.other_login_form").WithStatus(fasthttp.StatusForbidden)
+
 // requireUserForm checks a form's CSRF token and returns the signed-in user. It adds the user to
 // x.ctx for authorization and auditing. A user whose login is missing or older than maxAge seconds must sign
 // in first, and then returns to page.
@@ -182,9 +186,13 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 		return subtle.ConstantTimeCompare([]byte(x.form.Get("token")), []byte(x.csrfToken(login.Session))) == 1
 	}
 	if !x.tryBrowserIDs(hasToken) {
-		return login, oauth.AccessDenied.With("this form belongs to another login; open the page again").
-			ShownAs("refusal.other_login_form").WithStatus(fasthttp.StatusForbidden)
+		if !x.form.Has(stampField) { // not from a page, so the status must tell
+			return login, errOtherLogin
+		}
+		x.noteRefusal(errOtherLogin)
+		return login, responded(x.skipForm())
 	}
+
 	x.ctx = x.asUser(login.User)
 	// If maxAge is set, requireUser has just checked that the login is recent.
 	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Protocol, Tenant: x.tenant, Person: true, Recent: maxAge != anyAge})

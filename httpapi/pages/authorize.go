@@ -99,17 +99,10 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 		return err
 	}
 
-	client := x.view.ClientOf(r)
 	if step == authorize.Page {
 		return x.showApproval(r, login, flow)
 	}
-	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
-		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsApproved(),
-		SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
-		User: login.User.GetUsername(), Scopes: x.describeRequestedScopes(r, login.User), Lacking: x.describeLackingScopes(r, login.User, asked),
-		Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),
-		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, login.User),
-	})
+	return x.renderConsent(r, login, flow, asked)
 }
 
 // finishFlow sends the authorization response to the client, or redirects to the internal page that required
@@ -147,6 +140,7 @@ func (x *pageRequest) renderLogin(r *state.AuthorizationRequest, errKey string) 
 	if errKey == "" && x.IsPost() && x.form.Has("flow") { // a later step has come back to the first
 		x.unsaved = unsavedExpired
 	}
+	x.flow = flow
 	return x.renderPage(fasthttp.StatusOK, "login", originOf(r.GetRedirectUri()), &loginPage{
 		Action: x.tenantPath(loginPath), Flow: flow, Client: x.requesterName(r), Hint: hint, Wrong: errKey,
 		About: x.clientLinksOf(r), Own: r.GetPage() != "" || r.GetClientId() == "",
@@ -227,6 +221,9 @@ func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 	return r, nil
 }
+
+// currentFlow returns the sealed login that the request belongs to, or "".
+func (x *pageRequest) currentFlow() string { return cmp.Or(x.flow, x.form.Get("flow")) }
 
 // openOwnFlow decrypts an authorization request that is bound to this browser.
 func (x *pageRequest) openOwnFlow(flow string) (r *state.AuthorizationRequest, err error) {
@@ -454,56 +451,4 @@ func (x *pageRequest) rememberBrowser(user *state.User) error {
 
 func truncateString(s string, limit int) string {
 	return strings.ToValidUTF8(s[:min(len(s), limit)], "")
-}
-
-// handleConsent handles POST /consent, where the user allows or denies a request. An encrypted form field
-// holds the request as it was shown, so the consent cannot cover anything more.
-func (p *pages) handleConsent(x *pageRequest) error {
-	r, err := x.openFlow()
-	if err != nil {
-		return err
-	}
-	login, err := x.currentSession()
-	if err != nil {
-		return err
-	}
-
-	if r.GetPage() != "" {
-		return errOtherPage
-	}
-	if x.form.Get("decision") != "allow" {
-		return x.denyConsent(r, login)
-	}
-
-	login = login.SeenBy(x.view, r)
-	step, err := p.Engine.Next(x.view, r, login)
-	if err != nil {
-		return err
-	}
-	// The session has ended, consent is no longer needed, or the page is out of date.
-	if step != authorize.Consent || !authorize.WasShown(x.view, r, login) {
-		return x.showNextStep(r, login, "")
-	}
-
-	if err := x.storeConsent(r, login.User); err != nil {
-		return err
-	}
-	return x.advanceFlow(r, login)
-}
-
-var errAllowedBefore = oauth.AccessDenied.With("the user has allowed this on another page; revoke the consent at the account page").
-	ShownAs("refusal.allowed_before")
-
-// denyConsent tells the client that the user has denied r. If she has allowed the same since its page was shown, it tells her instead.
-func (x *pageRequest) denyConsent(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
-	login = login.SeenBy(x.view, r)
-	if step, err := x.p.Engine.Next(x.view, r, login); err == nil && step == authorize.Done && authorize.WasShown(x.view, r, login) {
-		if consent, err := x.view.ValidConsent(x.tenant, login.User.GetId(), r.GetClientId()); err != nil {
-			return err
-		} else if consent != nil {
-			back := wayBack{x.tenantPath(AccountPath) + "#applications", "account.title"}
-			return x.renderPage(fasthttp.StatusBadRequest, "error", "", &errorPage{refusal: x.describeRefusal(errAllowedBefore), Back: back})
-		}
-	}
-	return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
 }

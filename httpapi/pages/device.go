@@ -51,6 +51,9 @@ func (p *pages) handleDevice(x *pageRequest) error {
 	r := p.Engine.BeginApproval(x.view, x.tenant, authorize.PageDevice)
 	r.UserCode = code
 	authorize.SetProviderHint(x.view, r, x.form.Get("identity_provider"))
+	if x.form.Has(stampField) && login.Session == nil { // so that the login page has an address that keeps the code
+		return x.redirectOrResume(r)
+	}
 	return x.showNextStep(r, login, "")
 }
 

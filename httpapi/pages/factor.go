@@ -177,7 +177,7 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partial
 	return x.loginOfSession(login), nil
 }
 
-// seenParam holds what describeSession returned when the second factor was asked for.
+// seenParam holds what was so when a page was shown: describeSession's result for a second factor, or allowedNote for a consent.
 const seenParam = "seen"
 
 // describeSession returns a text that changes whenever somebody signs in with this browser.
@@ -194,14 +194,23 @@ func (x *pageRequest) joinOtherTab(r *state.AuthorizationRequest, user *state.Us
 		return err
 	}
 	s := x.login.Session
-	isSameProof := s.GetUser() == user.GetId() && s.GetIdentityProvider() == "" && r.GetProvider() == ""
-	if !isSameProof || !slices.Contains(s.GetAmr(), identity.AMRFactors) || s.GetAuthTime() < r.GetAuthenticatedAt() {
+	if s.GetUser() != user.GetId() || !x.hasOriginOf(r, s) || !slices.Contains(s.GetAmr(), identity.AMRFactors) || s.GetAuthTime() < r.GetAuthenticatedAt() {
 		return nil
 	}
 
-	authorize.ForgetFirstFactor(r)
 	authorize.MarkAuthenticated(r, s)
+	authorize.KeepOwnLogin(x.view, r, s)
+	authorize.ForgetFirstFactor(r)
 	return responded(x.advanceFlow(r, authorize.CurrentLogin{Session: s, User: x.login.User}))
+}
+
+// hasOriginOf reports whether s has come from the provider, if any, that has given r its first factor. A client that names its provider
+// gets only the login that was made there for r, since another may be for another organisation.
+func (x *pageRequest) hasOriginOf(r *state.AuthorizationRequest, s *state.Session) bool {
+	if authorize.NamesProvider(x.view, r) && s.GetProviderLogin() != r.GetProviderLogin() {
+		return false
+	}
+	return r.GetProvider() == "" || r.GetProvider() == s.GetIdentityProvider()
 }
 
 // addFactorAMR returns a copy of amr with method and the multi-factor value added.

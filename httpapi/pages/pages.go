@@ -108,7 +108,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		return httpapi.Route{Method: method, Path: path, Tenanted: true, Class: httpapi.Page, Read: read, Serve: p.wrapHandler(serve)}
 	}
 
-	return httpapi.SetDefaultPower(authz.Protocol, append([]httpapi.Route{
+	routes := append([]httpapi.Route{
 		// Linearizable, because another node may have just written the session or consent.
 		route("GET", AuthorizePath, state.Linearizable, p.handleAuthorize),
 		route("POST", AuthorizePath, state.Linearizable, p.handleAuthorize),
@@ -137,7 +137,8 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		route("POST", passkeyPath, state.Linearizable, p.passkeyLogin),
 		route("POST", factorPath, state.Linearizable, p.secondFactor),
 		route("POST", setupPath, state.Linearizable, p.setUp),
-	}, slices.Concat(p.accountRoutes(route), p.mailRoutes(route), p.signUpRoutes(route), p.federationRoutes(route))...)), nil
+	}, slices.Concat(p.accountRoutes(route), p.mailRoutes(route), p.signUpRoutes(route), p.federationRoutes(route))...)
+	return httpapi.SetDefaultPower(authz.Protocol, withFormAddresses(routes, route)), nil
 }
 
 // pageRequest is one browser request with its tenant, parameters, language and view of the state.
@@ -165,6 +166,7 @@ type pageRequest struct {
 
 	answer  firstAnswer // what a repeat of the request's form must know
 	unsaved string      // why the request's form has changed nothing; see unsavedParam
+	flow    string      // that of the login page, if the request has led to one
 }
 
 // renewView lets x.view include all that the request has read or written so far. It does not ask the leader,
@@ -199,6 +201,10 @@ func (x *pageRequest) run(serve func(*pageRequest) error) error {
 		if err := x.checkTenant(); err != nil {
 			return err
 		}
+	}
+
+	if moved, err := x.followAddressNote(); err != nil || moved {
+		return err
 	}
 
 	x.ctx = accountmail.WithLanguage(x.ctx, x.lang)

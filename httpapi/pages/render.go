@@ -58,6 +58,7 @@ type (
 		Resources                         []string
 		Details                           []string // authorization_details as indented JSON
 		Facts                             clientFacts
+		Seen                              string // the request in allowedNote, for a page that asks every time
 	}
 	logoutPage struct{ Action, Browser, Back, Hint, ClientID, State, Ticket, Stay string }
 	formPost   struct {
@@ -66,7 +67,7 @@ type (
 	}
 	errorPage struct {
 		refusal
-		Back wayBack
+		Back, Aside wayBack
 		// The link or form that lets the user continue to the client.
 		Where, Action string
 		Link          template.URL
@@ -230,6 +231,12 @@ func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	if err := x.p.render.execute(&b, name+".html", f); err != nil {
 		return fmt.Errorf("render the page %s: %w", name, err)
 	}
+	if leadsOn := name == "form_post" || name == "onward"; !leadsOn { // their headers may be full of a provider's state
+		if err := x.noteAddress(); err != nil {
+			return err
+		}
+	}
+
 	httpapi.SetPageHeaders(&x.Response.Header)
 	if to != "" {
 		httpapi.AllowFormRedirects(&x.Response.Header)

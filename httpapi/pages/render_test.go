@@ -93,6 +93,7 @@ func testPageModels() map[string]any {
 		"error": &errorPage{
 			refusal: refusal{Detail: hostile, Code: "invalid_request", Text: hostile}, Where: hostile,
 			Link: "https://app.example/cb?state=x", Action: "https://app.example/cb", Params: [][2]string{{"state", hostile}},
+			Back: wayBack{"/account", "account.title"}, Aside: wayBack{"https://app.example/?" + hostile, "logged_out.back"},
 		},
 		"device": &devicePage{Action: "/device", Code: hostile, Wrong: "unknown"},
 		"ask":    hostileApprovalPage(hostile),

@@ -21,7 +21,7 @@ type wayBack struct {
 
 // findWayBack returns where a user can go from a page that cannot go on: to what she had begun with, or else to her account.
 func (x *pageRequest) findWayBack() wayBack {
-	r := x.p.Engine.PeekFlow(x.view, x.tenant, x.form.Get("flow"))
+	r := x.p.Engine.PeekFlow(x.view, x.tenant, x.currentFlow())
 	path := x.relativePath()
 	switch {
 	case r.GetWaiting() == authorize.PageDevice, strings.HasSuffix(path, pending.DevicePath):

@@ -46,9 +46,6 @@ func TestFormRedirectsToAReloadablePage(t *testing.T) {
 	p = s.Open(t, "/continue?flow=forged")
 	assert.Equal(t, 400, p.Status, "a forged flow")
 	assert.Nil(t, p.ExternalURL, "a forged flow")
-	for _, path := range []string{"/login", "/consent", "/factor", "/factor/setup", "/passkey"} {
-		assert.Equal(t, 405, s.Open(t, path).Status, "GET %s", path)
-	}
 }
 
 // TestSecondFactorPageCanBeReloaded checks that the second factor page can be reloaded. It keeps its user

@@ -188,7 +188,7 @@ func TestAResetLinkAtTheServer(t *testing.T) {
 	assert.NotEmpty(t, b.Cookies["keyraft-known"])
 	for name, got := range map[string]*testbrowser.Page{
 		"the page once more": b.SubmitTo(t, p, "/reset", "new", phrase, "again", phrase), "the link once more": b.Open(t, link),
-		"a forged one": b.Open(t, "/reset?token=x.y"), "none": b.Open(t, "/reset"),
+		"a forged one": b.Open(t, "/reset?token=x.y"), "none": s.Open(t, "/reset"),
 	} {
 		assert.Equal(t, 400, got.Status, "%s: %s", name, got.Text)
 		assert.Empty(t, got.Forms, "%s: %s", name, got.Text)

@@ -60,6 +60,42 @@ func TestOldPageOfAConsentSaysWhatHoldsNow(t *testing.T) {
 	assert.Equal(t, "access_denied", callbackParams(t, s.SubmitTo(t, consent, "/consent", "decision", "deny")).Get("error"))
 }
 
+func TestOldPageOfAConsentThatIsAskedEveryTimeDeniesNothingThatWasAllowed(t *testing.T) {
+	t.Parallel()
+	payment := func(amount string) []string {
+		return []string{"authorization_details", `[{"type":"payment","amount":"` + amount + `"}]`}
+	}
+	s := newFixture(t)
+	s.patch("tenants/default", 200, `{"settings":{"authorization_details_types":["payment"]}}`)
+	s.patch("clients/web", 200, `{"authorization_details_types":["payment"]}`)
+	s.openAccount(s.Browser)
+	deny := func(p *testbrowser.Page) *testbrowser.Page { return s.SubmitTo(t, p, "/consent", "decision", "deny") }
+	expectDenied := func(p *testbrowser.Page, why string) {
+		assert.Equal(t, "access_denied", callbackParams(t, deny(p)).Get("error"), why)
+	}
+
+	for _, pairs := range [][]string{{"prompt", "consent"}, {"prompt", "consent"}, payment("5")} { // the second stores nothing new
+		first, second := s.Open(t, authorizePath(pairs...)), s.Open(t, authorizePath(pairs...))
+		other := s.Open(t, authorizePath(payment("6")...))
+		s.giveConsent(s.Browser, first)
+
+		afterBack := s.Open(t, "/continue?flow="+first.FormTo(t, "/consent").Values.Get("flow"))
+		for _, p := range []*testbrowser.Page{first, second, afterBack} {
+			refusal := deny(p)
+			assert.Contains(t, refusal.Text, "You have already allowed this", pairs)
+			assert.Equal(t, "/account#applications", linkNamed(t, refusal, "Your account"))
+			assert.Equal(t, "https://app.example/bye", linkNamed(t, refusal, "Back to the application"))
+		}
+		expectDenied(other, "another request")
+		expectDenied(s.Open(t, authorizePath(pairs...)), "a later request")
+	}
+
+	revoked := s.Open(t, authorizePath("prompt", "consent"))
+	s.giveConsent(s.Browser, revoked)
+	s.Expect(204, "DELETE", s.alice()+"/consents/web", nil)
+	expectDenied(revoked, "a revoked consent")
+}
+
 func TestOldPageOfADeviceConfirmsTheDecision(t *testing.T) {
 	t.Parallel()
 	p := newDeviceFixture(t)
@@ -90,6 +126,32 @@ func TestOldPageOfTheSecondFactorGoesOnWithTheSession(t *testing.T) {
 
 	again := b.SubmitForm(t, b.Open(t, authorizePath("prompt", "login")), "username", "alice", "password", phrase)
 	b.Open(t, again.URL.RequestURI()).FormTo(t, "/factor") // an earlier session does not stand in for the factor
+}
+
+func TestOldPageOfTheSecondFactorAfterAProviderGoesOnWithTheSession(t *testing.T) {
+	t.Parallel()
+	f := newNamedFixture(t, nil)
+	_, _, codes := f.enrollFactors()
+	f.link(204, f.userID("alice"), "ada")
+	begin := func(org string) *testbrowser.Page {
+		return f.answer(f.Open(t, authorizePath("identity_provider", "corp", "org", org)), object{"org": org})
+	}
+
+	for i, named := range []string{`"corp"`, "null"} {
+		f.patch("clients/web", 200, `{"identity_provider":`+named+`}`)
+		f.Browser = f.newBrowser()
+		factor, otherTab := begin("a"), begin("b")
+		f.tokensAfter(f.SubmitForm(t, factor, "code", codes[i]))
+
+		claims := idTokenClaims(t, f.tokensAfter(f.Open(t, factor.URL.RequestURI())))
+		assert.Equal(t, twoFactors, claims["acr"], named)
+		assert.Equal(t, "a", claims["org"], named)
+		if otherTab = f.Open(t, otherTab.URL.RequestURI()); named == "null" {
+			f.tokensAfter(otherTab)
+		} else {
+			otherTab.FormTo(t, "/factor") // it may not get the first tab's organisation
+		}
+	}
 }
 
 func TestOldPageIsRefusedOnlyWhileTheCauseHolds(t *testing.T) {
@@ -125,4 +187,21 @@ func TestOldPageOfAPasswordChangeLeavesHerSignedIn(t *testing.T) {
 	change(first, phrase, otherPhrase)
 	change(s.Open(t, "/account/password"), otherPhrase, "yet another phrase")
 	assert.Contains(t, change(first, phrase, otherPhrase).Text, "nothing was changed")
+
+	assert.Contains(t, change(first, "yet another phrase", "a fourth phrase of mine").Text, "nothing was changed", "other input")
+	b := s.newBrowser()
+	expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "alice", "password", "yet another phrase"))
+}
+
+func TestOldPageOfAnotherUsersAccountChangesNothing(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("users", object{"username": "bob", "password": phrase})
+	bobs := s.SubmitForm(t, s.Open(t, "/account"), "username", "bob", "password", phrase)
+	s.signIn(s.Open(t, authorizePath("prompt", "login")))
+	s.openAccount(s.newBrowser())
+
+	p := expectAccountPage(t, s.SubmitTo(t, bobs, "/account/sessions", "others", "yes"))
+	assert.Contains(t, p.Text, "nothing was changed")
+	assert.Equal(t, 2, s.countSessions())
 }

@@ -218,8 +218,8 @@ func TestOnlyARepeatedFailureMentionsTheLockout(t *testing.T) {
 func TestGenericErrorPagesHaveTheStyleSheet(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	p := s.Open(t, "/login")
-	require.Equal(t, 405, p.Status)
+	p := s.Open(t, "/account/nowhere")
+	require.Equal(t, 404, p.Status)
 	style := regexp.MustCompile(`/assets/style[^"]+`).FindString(p.Text)
 	assert.Contains(t, s.Open(t, style).Header.Get("Content-Type"), "text/css")
 }

@@ -157,5 +157,5 @@ func TestAPageThatCannotGoOnLeadsBack(t *testing.T) {
 	clear(s.Cookies)
 	assert.Equal(t, "https://app.example/bye", linkNamed(t, s.signIn(login), "Back to the application"))
 	assert.Equal(t, "/account", linkNamed(t, s.Open(t, authorizePath("client_id", "unknown")), "Your account"))
-	assert.Equal(t, "/account", linkNamed(t, s.Open(t, "/login"), "Your account"))
+	assert.Equal(t, "/account", linkNamed(t, s.Open(t, "/account/nowhere"), "Your account"))
 }

@@ -268,12 +268,12 @@ func TestFormPostResponseMode(t *testing.T) {
 	if p := s.Open(t, "/t/nobody"+authorizePath()); p.Status != 404 && p.Status != 400 {
 		t.Errorf("no such tenant: %d", p.Status)
 	}
-	p = s.Open(t, "/login")
-	assert.Equal(t, 405, p.Status, "GET /login")
-	assert.Contains(t, p.Text, "<h1>", "GET /login")
+	p = s.PostCrossSite(t, "/continue?ui_locales=de", url.Values{})
+	assert.Equal(t, 405, p.Status, "POST /continue")
+	assert.Contains(t, p.Text, "<h1>405 So nicht erreichbar</h1><p>Diese Adresse lässt sich nicht direkt öffnen.")
 
 	for path, want := range map[string]string{ // the error is translated
-		"/login?ui_locales=de": "<h1>405 So nicht erreichbar</h1><p>Diese Adresse lässt sich nicht direkt öffnen.",
+		"/account/nowhere?ui_locales=de":                                           "<h1>404 ",
 		authorizePath("redirect_uri", "https://evil.example/", "ui_locales", "de"): `</summary><p lang="en">redirect_uri does not exactly match`,
 		authorizePath("client_id", "nobody", "ui_locales", "de"):                   `<p class="wrong">Diese Anwendung ist hier nicht registriert oder abgeschaltet.</p>`,
 	} {

@@ -33,6 +33,10 @@ func (h *openAPISuite) checkLogin() {
 	onward := page("POST", "/login", "flow="+hidden(first, "flow")+credentials, 303).Header.Get("Location")
 	second := page("GET", onward, "", 200)
 	page("GET", "/continue?flow=forged", "", 400)
+	for _, path := range addressesOfForms {
+		page("GET", path, "", 303)
+		page("GET", path+"?ui_locales=de&ui_locales=en", "", 400)
+	}
 
 	page("POST", "/consent", "flow=forged&decision=allow", 400)
 	page("POST", "/consent", "flow="+hidden(second, "flow")+"&decision=allow", 303)

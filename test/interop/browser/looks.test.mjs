@@ -104,6 +104,15 @@ const device = async (window) => { await window.goto((await tv.begin()).verifica
 
 const reset = async (window) => window.goto((await admin('POST', `/users/${(await newUser()).id}/reset-link`)).url)
 
+async function denyAfterAllow(window) {
+  await window.goto(app.start({ prompt: 'consent' }))
+  await login(window, await newUser())
+  await submit(window)
+  await window.goBack()
+  await press(window, window.locator('[value=deny]'))
+  await window.locator('.wrong').waitFor()
+}
+
 // pages are the ways to each page. as is who is signed in; those with shown are in the
 // manual; passkeys are looked at where there are some, and all others where there are none.
 const pages = [
@@ -113,6 +122,7 @@ const pages = [
   { name: 'consent-self-registered', as: 'user', go: (w) => w.goto(stranger.start({ scope: 'openid profile email phone address offline_access' })) },
   { name: 'consent-mcp', shown: true, as: 'user', go: (w) => w.goto(app.start(mcp)) },
   { name: 'consent-claims', as: 'user', go: (w) => w.goto(app.start({ claims: JSON.stringify({ userinfo: { phone_number: null, email: null } }), scope: 'openid' })) },
+  { name: 'consent-allowed-before', go: denyAfterAllow },
   { name: 'form-post', go: async (w) => { await w.route('**/assets/submit*', (r) => r.fulfill({ contentType: 'text/javascript', body: '' })); await w.goto(app.start({ response_mode: 'form_post', prompt: 'none' })) } }, // held where it is
   { name: 'second-step', shown: true, go: async (w) => { await w.goto(app.start()); await login(w, careful) } },
   { name: 'second-step-wrong', go: async (w) => { await w.goto(app.start()); await login(w, careful); await w.locator('#code').fill('1'); await submit(w); await w.locator('#wrong').waitFor() } },
@@ -136,7 +146,7 @@ const pages = [
   { name: 'logout', shown: true, as: 'user', go: (w) => w.goto(app.metadata.end_session_endpoint) },
   { name: 'logged-out', go: (w) => w.goto(app.metadata.end_session_endpoint) },
   { name: 'error', go: (w) => w.goto(app.start({ redirect_uri: 'https://attacker.example/cb' })) },
-  { name: 'error-generic', go: (w) => w.goto(`${address}/login`) },
+  { name: 'error-generic', go: (w) => w.goto(`${address}/account/nowhere`) },
   { name: 'forgot', go: (w) => w.goto(`${address}/forgot`) },
   { name: 'passkey-login', named: true, go: (w) => w.goto(app.start()) },
   { name: 'passkey-failed', named: true, go: async (w) => { await plugPasskeys(w); await w.goto(app.start()); await w.locator('form[data-passkey] button').click(); await w.locator('[data-failed]').waitFor() } },
@@ -149,7 +159,7 @@ const pages = [
 for (const { name, go, shown, as } of pages.filter((p) => Boolean(p.named) === named)) {
   for (const locale of ['en', 'de']) {
     test(`${name} in ${locale}`, async (t) => {
-      const window = await visit(t, { locale, allowed: /status of 40[05]/, storageState: signedIn[as] })
+      const window = await visit(t, { locale, allowed: /status of 40[04]/, storageState: signedIn[as] })
       await window.context().clearCookies({ name: /keyraft-form/ }) // or its form would repeat that of the last window
       await go(window)
       await window.locator('h1').waitFor()

@@ -38,6 +38,18 @@ for (const { way, ...options } of eachWay) {
       assert.deepEqual(sent, { '/login': 1, '/consent': 1 })
     })
 
+    test('the address after a wrong password leads back to that login', async (t) => {
+      const user = await newUser()
+      const window = await visit(t, options)
+      await window.goto(app.start())
+      await enter(window, user, 'a wrong phrase')
+      await window.goto(window.url())
+      await enter(window, user)
+      await heading(window, 'Allow access?')
+      await press(window, 'Allow')
+      await heading(window, 'Signed in')
+    })
+
     test('a password that must be changed is changed before anything else', async (t) => {
       const user = await newUser({ must_change_password: true })
       const window = await visit(t, options)
