@@ -67,7 +67,7 @@ func (k *Keys) FindSigner(
 	if failure != nil {
 		return nil, failure
 	}
-	return nil, code.With("no key of its issuer has signed it; look at its kid and alg")
+	return nil, code.With("no key of its issuer has signed it; look at its kid and alg, and whether a certificate of the issuer has expired")
 }
 
 // listSigners returns the records whose keys have signed the token, and the first error of the others.
