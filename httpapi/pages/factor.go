@@ -194,7 +194,8 @@ func (x *pageRequest) joinOtherTab(r *state.AuthorizationRequest, user *state.Us
 		return err
 	}
 	s := x.login.Session
-	if s.GetUser() != user.GetId() || !x.hasOriginOf(r, s) || !slices.Contains(s.GetAmr(), identity.AMRFactors) || s.GetAuthTime() < r.GetAuthenticatedAt() {
+	isSameProof := s.GetUser() == user.GetId() && x.hasOriginOf(r, s)
+	if !isSameProof || !slices.Contains(s.GetAmr(), identity.AMRFactors) || s.GetAuthTime() < r.GetAuthenticatedAt() {
 		return nil
 	}
 
