@@ -10,5 +10,5 @@ mvn -q -B -f library package -Dmaven.test.skip
 sed 's|<groupId>io.github.keyraft.*</version>|<groupId>com.fasterxml.jackson.core</groupId><artifactId>jackson-databind</artifactId>|' \
 	"$api/pom.xml" >pom.xml
 mvn -q -B -Dprogram.version=4.2.1 org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DoutputDirectory=lib
-cp library/target/*.jar lib
+cp library/target/keyraft-*.jar lib
 javac -proc:none -cp 'lib/*' -d classes "$api/Api.java"

@@ -44,7 +44,7 @@ func Install(t testing.TB) string {
 		mvn -q -B -f spring -Dprogram.version=` + SpringVersion + " " + CopyJars + `
 		javac -proc:none -cp 'spring/lib/*' -d spring/classes spring/*.java
 		mvn -q -B -f kafka -Dprogram.version=` + KafkaVersion + " " + CopyJars + `
-		cp target/*.jar kafka/lib # ` + HashSources(t, library+"/pom.xml", library+"/src/main", projects)
+		cp target/keyraft-*.jar kafka/lib # ` + HashSources(t, library+"/pom.xml", library+"/src/main", projects)
 	return testsuite.InstallOnce(t, script, "LIBRARY="+library, "PROJECTS="+projects, "JAVA_TOOL_OPTIONS="+QuickJVM)
 }
 

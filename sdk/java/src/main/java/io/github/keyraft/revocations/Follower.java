@@ -26,6 +26,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeoutException;
+import tools.jackson.core.JacksonException;
 
 /**
  * Follows Keyraft's revocation feed on a daemon thread, and checks tokens against it in memory. It is safe for concurrent use,
@@ -236,8 +237,8 @@ public final class Follower implements AutoCloseable {
 
     private static String readDetail(byte[] problem) {
         try {
-            return Page.JSON.readTree(problem).path("detail").asText();
-        } catch (IOException e) {
+            return Page.JSON.readTree(problem).path("detail").asString("");
+        } catch (JacksonException e) {
             return "without a problem document";
         }
     }

@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import tools.jackson.core.JacksonException;
 
 /** What nodes have said about the JWTs of the server that had an issuer before. Only they can tell whom such a token stands for. */
 final class FormerTokens {
@@ -41,10 +42,10 @@ final class FormerTokens {
         }
         try {
             var base64 = Base64.getUrlDecoder();
-            String keyId = Page.JSON.readTree(base64.decode(parts[0])).path("kid").asText();
-            return Optional.ofNullable(issuers.get(Page.JSON.readTree(base64.decode(parts[1])).path("iss").asText()))
+            String keyId = Page.JSON.readTree(base64.decode(parts[0])).path("kid").asString("");
+            return Optional.ofNullable(issuers.get(Page.JSON.readTree(base64.decode(parts[1])).path("iss").asString("")))
                     .filter(issuer -> issuer.hasFormerServer() && !issuer.keys().contains(keyId));
-        } catch (IOException | IllegalArgumentException e) {
+        } catch (JacksonException | IllegalArgumentException e) {
             return Optional.empty();
         }
     }
@@ -60,7 +61,7 @@ final class FormerTokens {
         }
 
         Moment until = Moment.now().plusMillis(KEEP_MILLIS);
-        FormerToken answer = Page.JSON.readValue(node.ask(token), FormerToken.class);
+        FormerToken answer = readAnswer(node.ask(token));
         if (answer.claims() == null) {
             kept.remove(token);
             return Optional.empty();
@@ -71,6 +72,14 @@ final class FormerTokens {
         }
         kept.put(token, new Kept(issuer.keys(), until, answer));
         return Optional.of(answer);
+    }
+
+    private static FormerToken readAnswer(byte[] body) throws IOException {
+        try {
+            return Page.JSON.readValue(body, FormerToken.class);
+        } catch (JacksonException e) {
+            throw new IOException("the node's answer is malformed", e);
+        }
     }
 
     Optional<FormerToken> recall(String token) {

@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import io.github.keyraft.revocations.Revocations.Moment;
 import java.io.File;
-import java.io.IOException;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -24,7 +23,7 @@ class VectorsTest {
     record Check(String name, String verdict, Map<String, Object> header, Map<String, Object> claims) {}
 
     @TestFactory
-    Stream<DynamicTest> givesTheSharedVerdicts() throws IOException {
+    Stream<DynamicTest> givesTheSharedVerdicts() {
         var cases = Page.JSON.readValue(new File("../testdata/revocation-feed.json"), Vectors.class).cases();
         assertFalse(cases.isEmpty());
         return cases.stream().map(c -> dynamicTest(c.name(), () -> {

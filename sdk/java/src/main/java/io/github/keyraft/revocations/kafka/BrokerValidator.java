@@ -1,7 +1,5 @@
 package io.github.keyraft.revocations.kafka;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.databind.ObjectReader;
 import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Options;
 import io.github.keyraft.revocations.Verdict;
@@ -21,13 +19,16 @@ import org.apache.kafka.common.security.oauthbearer.JwtValidator;
 import org.apache.kafka.common.security.oauthbearer.JwtValidatorException;
 import org.apache.kafka.common.security.oauthbearer.OAuthBearerToken;
 import org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.ObjectReader;
+import tools.jackson.databind.json.JsonMapper;
 
 /**
  * Verifies a token as Kafka does, and then refuses it if it is revoked. Name this class in each listener's
  * {@code sasl.oauthbearer.jwt.validator.class}, and set {@code keyraft.nodes} and {@code keyraft.credential.file}.
  */
 public final class BrokerValidator implements JwtValidator {
-    private static final ObjectReader JSON = new ObjectMapper().readerForMapOf(Object.class);
+    private static final ObjectReader JSON = JsonMapper.shared().readerForMapOf(Object.class);
     private static final Pattern HANDLER = Pattern.compile("(listener\\.name\\..+)\\.oauthbearer\\.sasl\\.server\\.callback\\.handler\\.class");
     /** Kafka makes a validator for each network thread. Those with equal options share a follower. */
     private static final List<BrokerValidator> OPEN = new ArrayList<>();
@@ -120,7 +121,7 @@ public final class BrokerValidator implements JwtValidator {
     private static Map<String, Object> decode(String part) {
         try {
             return JSON.readValue(Base64.getUrlDecoder().decode(part));
-        } catch (IOException | IllegalArgumentException e) {
+        } catch (JacksonException | IllegalArgumentException e) {
             throw new JwtValidatorException(Verdict.MALFORMED.message());
         }
     }

@@ -1,10 +1,7 @@
 package io.github.keyraft.revocations.spring;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
-import com.fasterxml.jackson.databind.ObjectReader;
 import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Verdict;
-import java.io.IOException;
 import java.util.Base64;
 import java.util.function.Supplier;
 import org.springframework.http.HttpStatus;
@@ -15,6 +12,9 @@ import org.springframework.security.oauth2.core.OAuth2TokenValidatorResult;
 import org.springframework.security.oauth2.jwt.BadJwtException;
 import org.springframework.security.oauth2.jwt.Jwt;
 import org.springframework.web.server.ResponseStatusException;
+import tools.jackson.core.JacksonException;
+import tools.jackson.databind.ObjectReader;
+import tools.jackson.databind.json.JsonMapper;
 
 /** Makes a JWT decoder of Spring Security refuse revoked tokens. It is safe for concurrent use, and never blocks. */
 public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
@@ -29,7 +29,7 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
         }
     }
 
-    private static final ObjectReader JSON = new ObjectMapper().readerForMapOf(Object.class);
+    private static final ObjectReader JSON = JsonMapper.shared().readerForMapOf(Object.class);
 
     /** A token is checked at its decoder and again in the filter chain, and parsing is most of the cost. No verdict is kept. */
     private final ThreadLocal<Jwt> lastParsed = new ThreadLocal<>();
@@ -98,7 +98,7 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
         try {
             var base64 = Base64.getUrlDecoder();
             return new Jwt(token, null, null, JSON.readValue(base64.decode(parts[0])), JSON.readValue(base64.decode(parts[1])));
-        } catch (IOException | IllegalArgumentException e) {
+        } catch (JacksonException | IllegalArgumentException e) {
             throw new BadJwtException(Verdict.MALFORMED.message());
         }
     }

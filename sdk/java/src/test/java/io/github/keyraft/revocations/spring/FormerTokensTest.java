@@ -4,13 +4,10 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import com.nimbusds.jose.util.Base64URL;
 import io.github.keyraft.revocations.ScriptedNode;
 import io.github.keyraft.revocations.Tokens;
 import java.io.File;
-import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Function;
@@ -35,6 +32,8 @@ import org.springframework.security.oauth2.jwt.ReactiveJwtDecoder;
 import org.springframework.security.oauth2.jwt.SupplierJwtDecoder;
 import org.springframework.security.oauth2.jwt.SupplierReactiveJwtDecoder;
 import reactor.core.publisher.Flux;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.json.JsonMapper;
 
 class FormerTokensTest {
     @AutoClose final ScriptedNode node = new ScriptedNode();
@@ -64,8 +63,8 @@ class FormerTokensTest {
     }
 
     @BeforeEach
-    void start() throws IOException {
-        vectors = new ObjectMapper().readTree(new File("../testdata/former-tokens.json"));
+    void start() {
+        vectors = JsonMapper.shared().readTree(new File("../testdata/former-tokens.json"));
         node.answer = ScriptedNode.reply(200, vectors.get("response").toString());
         context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("test",
                 Map.of("keyraft.nodes[0]", node.url(), "keyraft.credential-file", node.credentialFile.toString())));
@@ -85,10 +84,10 @@ class FormerTokensTest {
     void expectSharedVerdicts(Function<String, Jwt> decode) {
         assertFalse(vectors.get("cases").isEmpty());
         for (JsonNode vector : vectors.get("cases")) {
-            String name = vector.get("name").asText();
+            String name = vector.get("name").asString();
             node.formerAnswer = ScriptedNode.reply(200, vector.get("answer").toString());
-            if ("ok".equals(vector.get("verdict").asText())) {
-                assertEquals(vector.at("/answer/claims/scope").asText(), decode.apply(tokenOf(vector)).getClaimAsString("scope"), name);
+            if ("ok".equals(vector.get("verdict").asString())) {
+                assertEquals(vector.at("/answer/claims/scope").asString(), decode.apply(tokenOf(vector)).getClaimAsString("scope"), name);
             } else {
                 assertThrows(BadJwtException.class, () -> decode.apply(tokenOf(vector)), name);
             }
