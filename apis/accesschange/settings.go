@@ -148,8 +148,9 @@ func isRoutine(field string, old, next *state.API) bool {
 	switch field {
 	case "backend":
 		return next.GetBackend() != ""
-	case "sandbox_backend":
-		return next.GetSandboxBackend() != ""
+	case "sandbox_backend": // a URL serves the calls through the gateways' own proxy, and SandboxByProxy only the others
+		return next.GetSandboxBackend() != "" && next.GetSandboxBackend() != match.SandboxByProxy &&
+			old.GetSandboxBackend() != match.SandboxByProxy
 	case "allowed_origins":
 		return len(old.GetAllowedOrigins()) == 0
 	case "address":

@@ -215,7 +215,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 				"token_header": "X-Other", "websocket_token": false, "api_keys": false, "api_key_header": "X-Other", "api_key_query": "other",
 				"claim_headers": nil, "backend_jwt": false, "pass_token": false, "operations": []object{anyPath},
 			},
-			{"allowed_origins": []string{"https://other.example"}},
+			{"allowed_origins": []string{"https://other.example"}, "sandbox_backend": "proxy"},
 			{"sunset_at": together{"sunset_at": time.Now().Unix(), "deprecated": true}},
 			{"access_tokens": false, "operations": []object{{"method": "GET", "path": "/1", "closed": true}, anyPath}},
 			{"operations": []object{{"method": "*", "path": "/*", "users_only": true}}},

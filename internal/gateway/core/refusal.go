@@ -209,7 +209,7 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInvalidRequest
 		r.Message = "the path is ambiguous; send it without dot segments, empty segments, semicolons or control characters; " +
-			"a slash within a value needs encoded_slashes, at a backend that splits before it decodes"
+			"a slash within a value needs encoded_slashes, and the path with that slash decoded must not be one that you may not call"
 	case UnknownOperation:
 		r.Status = 403
 		r.Code = codeInvalidRequest
