@@ -162,7 +162,7 @@ components:
         message: {type: string, description: What the caller has sent in the header X-Keyraft-Message}
         kind: {type: string, description: Kind of the affected object}
         target: {type: string, description: Name or ID of the affected object}
-        target_name: {type: string, description: 'Name of the affected object, if `target` is its ID'}
+        target_name: {type: string, description: 'Name of the affected object if `target` is its ID, or else its title or display name'}
         count: {type: integer, description: Number of events that this row stands for}
         about:
           type: object

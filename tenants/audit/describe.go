@@ -108,8 +108,9 @@ func describeBinChange(v *state.View, action, tenant, kind, id string) row {
 	r := row{Tenant: tenant, Action: action, Kind: strings.ReplaceAll(kind, "-", " "), Target: id}
 	if e, _ := v.BinEntry(tenant, kind, id); e.GetUser() != nil {
 		r.Target = e.GetName()
-	} else if e.GetName() != id {
-		r.TargetName = e.GetName()
+	} else if name := cmp.Or(e.GetApi().GetTitle(), e.GetKeyManager().GetDisplayName(), e.GetIdentityProvider().GetDisplayName(),
+		e.GetName()); name != id {
+		r.TargetName = name
 	}
 	return r
 }

@@ -59,3 +59,20 @@ func TestARowNamesTheCredentialThatAUserDeletes(t *testing.T) {
 	assert.Equal(t, "c1", got.Target)
 	assert.Equal(t, "phone", got.Before["name"])
 }
+
+func TestARowHasTheTitleOfItsTarget(t *testing.T) {
+	t.Parallel()
+	v := teststate.New(t, func(b *state.Batch) {
+		b.PutAPI(nil, &state.API{Tenant: "acme", Name: "late", Title: "Late trains"})
+	})
+
+	for _, c := range []command.Command{
+		&command.PutAPI{Api: &state.API{Tenant: "acme", Name: "other", Title: "Late trains"}},
+		&command.DeleteAPI{Tenant: "acme", Name: "late"},
+		&command.PutSubscription{Subscription: &state.Subscription{Tenant: "acme", Api: "late", Holder: "h"}},
+		&command.DeleteSubscription{Tenant: "acme", Api: "late", Holder: "h"},
+		&command.PutIdentityProvider{Provider: &state.IdentityProvider{Tenant: "acme", Name: "corp", DisplayName: "Late trains"}},
+	} {
+		assert.Equal(t, "Late trains", describeCommand(v, c).TargetName, "%T", c)
+	}
+}

@@ -22,6 +22,8 @@ const (
 var (
 	// namedKinds are the kinds whose target is an ID, and whose record has a name.
 	namedKinds = []string{"client", "application", "apikey", "gateway", "credential", kindAdminToken, kindTenantToken}
+	// apiKinds are the kinds whose target is the name of an API. Their rows of format 2 lack its title.
+	apiKinds = []string{"api", "subscription"}
 	// closerVerbs are the results of closerVerb.
 	closerVerbs = []string{"approve", "decline", "block", "unblock", "purge"}
 )
@@ -125,6 +127,24 @@ func (n *namer) nameTarget(tenant string, f *facts) string {
 	}
 	name, _ := n.readRecord(tenant, f.Kind, f.Target) // a search of the log for each of many purged records would take too long
 	return name
+}
+
+// findTitle returns the title that the API of a row has today, or "". The index lacks it, so it serves only Filter.Search.
+func (n *namer) findTitle(tenant string, f *facts) string {
+	if !slices.Contains(apiKinds, f.Kind) {
+		return ""
+	}
+
+	key := [3]string{tenant, state.BinAPI, f.Target}
+	title, isKnown := n.known[key]
+	if !isKnown {
+		api, err := n.view.API(tenant, f.Target)
+		deleted, binErr := n.view.BinEntry(tenant, state.BinAPI, f.Target)
+		n.err = cmp.Or(n.err, err, binErr)
+		title = cmp.Or(api, deleted.GetApi()).GetTitle()
+		n.known[key] = title
+	}
+	return title
 }
 
 // recall returns the name of an admin token or a client, even if it is gone. Those of the tenant default act in other tenants too.

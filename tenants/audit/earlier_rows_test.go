@@ -44,6 +44,7 @@ func writeEarlierRows(t *testing.T) *logNode {
 	n := newLogNode(t)
 	n.MustPropose(t, &command.PutTenantToken{Hash: make([]byte, 32), Token: &state.AdminToken{Tenant: "acme", Id: "live1", Name: "ops-jo"}})
 	n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "acme", Id: "c1", Name: "Billing"}})
+	n.MustPropose(t, &command.PutAPI{Api: &state.API{Tenant: "acme", Name: "orders", Title: "Späte Züge"}})
 	n.MustPropose(t, &command.AppendAudit{Tenant: "default", Rows: [][]byte{
 		[]byte(`{"actor":"token bootstrap","action":"create","kind":"admin token","target":"gone2","after":{"name":"left-root"}}`),
 	}})
@@ -117,6 +118,8 @@ func TestFiltersFindTheRowsOfFormat1(t *testing.T) {
 				{Target: "Old"}:                           {"client purged"},
 				{Target: "billing"}:                       {"client changed", "client approved"},
 				{Search: "BILL"}:                          {"client changed", "client approved"},
+				{Search: "SPÄTE"}:                         {"approved", "declined", "blocked", "unblocked", "narrowed"},
+				{Search: "te z", Action: "block"}:         {"blocked"},
 				{Actor: "bILLing"}:                        {"by client"},
 				{Action: "Decline", Kind: "Subscription"}: {"declined"},
 				{Target: "bill"}:                          nil,

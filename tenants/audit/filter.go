@@ -85,6 +85,9 @@ func (f Filter) complete(row *facts, tenant string, names *namer) {
 	if f.Target != "" || f.Search != "" {
 		row.TargetName = cmp.Or(row.TargetName, names.nameTarget(tenant, row))
 	}
+	if f.Search != "" && row.TargetName == "" {
+		row.TargetName = names.findTitle(tenant, row)
+	}
 	if f.asksForCloserVerb() {
 		if verb := row.inferVerb(); verb != "" {
 			row.Action, row.Change = verb, row.Action
@@ -117,17 +120,17 @@ func (f Filter) clues() (all []clue) {
 		all = append(all, clue{state.NewSearch(f.Actor), []byte(`"actor_name":`), nameless})
 	}
 	if isNeverEscaped(f.Target) {
-		all = append(all, newTargetClue(f.Target+`"`))
+		all = append(all, newTargetClue(f.Target+`"`, namedKinds))
 	}
 	if isNeverEscaped(f.Search) {
-		all = append(all, newTargetClue(f.Search))
+		all = append(all, newTargetClue(f.Search, slices.Concat(namedKinds, apiKinds)))
 	}
 	return all
 }
 
-func newTargetClue(text string) clue {
+func newTargetClue(text string, namelessKinds []string) clue {
 	c := clue{text: state.NewSearch(text), nameMember: []byte(`"target_name":`)}
-	for _, kind := range namedKinds {
+	for _, kind := range namelessKinds {
 		c.nameless = append(c.nameless, []byte(`"kind":"`+kind+`"`))
 	}
 	return c

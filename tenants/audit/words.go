@@ -57,12 +57,21 @@ func nameOfTarget(v *state.View, c command.Command, record protoreflect.Message,
 		return nameOfAdminToken(v, c.GetTenant(), c.GetId())
 	case *command.Revoke:
 		return nameOfRevoked(v, c)
+	case *command.PutSubscription, *command.DeleteSubscription: // the target is the API
+		api, _ := v.API(stringField(record, "tenant"), stringField(record, "api")) // its name does as well
+		return api.GetTitle()
 	}
 
-	if before == nil {
-		return stringField(record, "name")
+	for _, field := range []protoreflect.Name{"title", "display_name", "name"} {
+		name := stringField(record, field)
+		if before != nil {
+			name = cmp.Or(name, stringField(before.ProtoReflect(), field))
+		}
+		if name != "" {
+			return name
+		}
 	}
-	return cmp.Or(stringField(record, "name"), stringField(before.ProtoReflect(), "name"))
+	return ""
 }
 
 func nameOfAdminToken(v *state.View, tenant, id string) (name string) {
