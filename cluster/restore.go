@@ -192,6 +192,7 @@ func (x *restoration) rehearse(ctx context.Context, staged *fsm.StagedBackup) (m
 	report, _, err := x.merge(ctx, staged)
 	result := x.resultOf(report)
 	result.DryRun = true
+	result.Fingerprint = fingerprintOf(report)
 	return result, err
 }
 
@@ -300,6 +301,9 @@ func (x *restoration) merge(ctx context.Context, staged *fsm.StagedBackup) (fsm.
 	})
 	if err != nil {
 		return fsm.RestoreReport{}, handover{}, cmp.Or(x.checkOffice(), x.refuseBackup(err))
+	}
+	if x.opts.Expect != "" && x.opts.Expect != fingerprintOf(report) {
+		return fsm.RestoreReport{}, handover{}, errOutdatedPreview
 	}
 	return report, indexes, nil
 }

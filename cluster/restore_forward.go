@@ -91,7 +91,9 @@ func sendBackup(ctx context.Context, stream peer.Peer_RestoreClient, r io.Reader
 		return err
 	}
 	// Always send a first message, so that the leader also validates an empty backup.
-	first := &peer.Chunk{Foreign: opts.Foreign, Replace: opts.Replace, Exact: opts.Exact, DryRun: opts.DryRun, Caller: caller}
+	first := &peer.Chunk{
+		Foreign: opts.Foreign, Replace: opts.Replace, Exact: opts.Exact, DryRun: opts.DryRun, Expect: opts.Expect, Caller: caller,
+	}
 	if err := stream.Send(first); err != nil {
 		return fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
@@ -138,6 +140,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 
 	opts := member.RestoreOptions{
 		Foreign: first.GetForeign(), Replace: first.GetReplace(), Exact: first.GetExact(), DryRun: first.GetDryRun(),
+		Expect: first.GetExpect(),
 	}
 	caller := &state.CallerToken{}
 	if err := proto.Unmarshal(first.GetCaller(), caller); err != nil {

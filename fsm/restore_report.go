@@ -50,11 +50,14 @@ const (
 	outcomeDeleted  = "deleted"  // a deleted record stays deleted
 )
 
+// StaysAsItIs reports whether a restore leaves a record with this outcome alone.
+func StaysAsItIs(outcome string) bool { return outcome == outcomeKept || outcome == outcomeDeleted }
+
 func (c RestoreChange) rank() int {
 	switch {
 	case c.GivesAccess:
 		return 0
-	case c.Outcome == outcomeKept, c.Outcome == outcomeDeleted:
+	case StaysAsItIs(c.Outcome):
 		return 2
 	}
 	return 1

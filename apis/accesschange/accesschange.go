@@ -84,9 +84,12 @@ type List struct {
 type Entry struct {
 	Tenant          string `json:"tenant,omitempty"` // unless it is the reader's
 	API             string `json:"api"`
+	APITitle        string `json:"api_title,omitempty"`
+	OtherAPITitle   string `json:"other_api_title,omitempty"`
 	Application     string `json:"application,omitempty"`
 	ApplicationName string `json:"application_name,omitempty"`
 	ClientID        string `json:"client_id,omitempty"`
+	ClientName      string `json:"client_name,omitempty"`
 	KeyManager      string `json:"key_manager,omitempty"`
 	Anonymous       bool   `json:"anonymous,omitempty"` // it stands for all who call public operations without a credential
 	change
@@ -145,6 +148,7 @@ func Find(ctx context.Context, before, after *state.View, writes *Writes, reader
 		report.confirm(c)
 	}
 	report.describeConfirmations()
+	report.addTitles(before, after, reader.Tenant)
 	return report, nil
 }
 

@@ -14,6 +14,7 @@ type Confirmation struct {
 	Tenant string `json:"tenant,omitempty"` // unless it is the reader's
 	Kind   string `json:"kind,omitempty"`   // of the record concerned
 	Name   string `json:"name,omitempty"`   // "" stands for those that the reader may not see, or that are too many
+	Title  string `json:"title,omitempty"`  // of an API, or a client's name
 	About  string `json:"about,omitempty"`  // such as an operation, a setting or another API
 	Count  int    `json:"count,omitempty"`  // of the callers, accounts or records
 	Option string `json:"option,omitempty"` // the query parameter without which the real write is refused

@@ -938,6 +938,7 @@ type Chunk struct {
 	DryRun        bool                   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // set on the first chunk only
 	Caller        []byte                 `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`                // a CallerToken of package state; set on the first chunk only
 	Replace       bool                   `protobuf:"varint,7,opt,name=replace,proto3" json:"replace,omitempty"`             // set on the first chunk only
+	Expect        string                 `protobuf:"bytes,8,opt,name=expect,proto3" json:"expect,omitempty"`                // set on the first chunk only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1019,6 +1020,13 @@ func (x *Chunk) GetReplace() bool {
 		return x.Replace
 	}
 	return false
+}
+
+func (x *Chunk) GetExpect() string {
+	if x != nil {
+		return x.Expect
+	}
+	return ""
 }
 
 type RestoreAnswer struct {
@@ -1171,7 +1179,7 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\"\x1f\n" +
 	"\tAskAnswer\x12\x12\n" +
-	"\x04body\x18\x01 \x01(\fR\x04body\"\xaa\x01\n" +
+	"\x04body\x18\x01 \x01(\fR\x04body\"\xc2\x01\n" +
 	"\x05Chunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
 	"\aforeign\x18\x02 \x01(\bR\aforeign\x12\x12\n" +
@@ -1179,7 +1187,8 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x16\n" +
 	"\x06caller\x18\x06 \x01(\fR\x06caller\x12\x18\n" +
-	"\areplace\x18\a \x01(\bR\areplace\"v\n" +
+	"\areplace\x18\a \x01(\bR\areplace\x12\x16\n" +
+	"\x06expect\x18\b \x01(\tR\x06expect\"v\n" +
 	"\rRestoreAnswer\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12!\n" +

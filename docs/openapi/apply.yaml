@@ -240,6 +240,7 @@ components:
         tenant: {$ref: '#/components/schemas/AccessChange/properties/tenant'}
         kind: {type: string, description: 'Of the record concerned, such as `api` or `identity-provider`'}
         name: {type: string, description: 'Of that record. Without it, the entry stands for those that the caller may not see, or for those after the first 20'}
+        title: {type: string, description: 'What people call that record: the title and version of an API, or the name of a client'}
         about: {type: string, description: 'What the reason refers to, such as an operation, a setting or another API'}
         count: {type: integer, description: 'Of the callers, accounts or records. `loses` and `gains` name the callers'}
         option: {type: string, description: 'The query parameter that the real write needs, with the value `true`'}
@@ -261,9 +262,12 @@ components:
       properties:
         tenant: {type: string, description: Only if it is not that of the request}
         api: {type: string}
+        api_title: {type: string, description: 'The title and version of that API, if it has a title'}
+        other_api_title: {type: string, description: The same for `other_api`}
         application: {type: string, description: Its ID}
         application_name: {type: string}
         client_id: {type: string}
+        client_name: {type: string}
         key_manager: {type: string}
         anonymous: {type: boolean, description: It stands for all who call public operations without a credential}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'If it has keys of both types, and only those of one lose'}

@@ -670,6 +670,12 @@ paths:
         - $ref: '#/components/parameters/Foreign'
         - {name: replace, in: query, schema: {type: string, enum: ['true', 'false']}}
         - {name: exact, in: query, schema: {type: string, enum: ['true', 'false']}}
+        - name: expect
+          in: query
+          description: |-
+            The `fingerprint` of a dry run. If the restore would now change something else, it changes nothing, and answers 409
+            `outdated_preview`. Users, their credentials and their consents count only where they may give access
+          schema: {type: string}
         - {name: dry_run, in: query, schema: {type: string, enum: ['true', 'false']}}
       requestBody:
         required: true
@@ -966,6 +972,7 @@ components:
       required: [epoch, index, revocation_head]
       properties:
         dry_run: {type: boolean}
+        fingerprint: {type: string, description: 'Of a dry run, for `expect`. A leader of format 2 gives none'}
         safety_backup:
           type: object
           description: The state that the restore has replaced

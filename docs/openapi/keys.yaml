@@ -271,6 +271,8 @@ components:
         expires_at: {type: integer, format: int64}
         expired: {type: boolean}
         automatic: {type: boolean, description: Keyraft replaces it by itself}
+        application: {type: string, description: The ID of an API key's application}
+        application_name: {type: string}
     ExpiringList:
       type: object
       required: [items]

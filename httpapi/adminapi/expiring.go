@@ -37,6 +37,9 @@ type Expiring struct {
 	ExpiresAt int64  `json:"expires_at"`       // Unix seconds
 	Expired   bool   `json:"expired"`
 	Automatic bool   `json:"automatic"` // Keyraft replaces it by itself
+
+	Application     string `json:"application,omitempty"` // of an API key
+	ApplicationName string `json:"application_name,omitempty"`
 }
 
 // DescribeCertificates returns an entry for each certificate (DER) that can be parsed.
@@ -227,8 +230,16 @@ func (s *expirySearch) addClient(c *state.Client) error {
 }
 
 func (s *expirySearch) addAPIKey(k *state.APIKey) error {
-	s.add(k.GetTenant(), Expiring{Kind: "api_key", ID: k.GetId(), Detail: k.GetName(), ExpiresAt: k.GetExpiresAt()})
-	return nil
+	if k.GetExpiresAt() < s.from || k.GetExpiresAt() > s.to { // so its application need not be read
+		return nil
+	}
+
+	app, err := s.view.Application(k.GetTenant(), k.GetApplication())
+	s.add(k.GetTenant(), Expiring{
+		Kind: "api_key", ID: k.GetId(), Detail: k.GetName(), ExpiresAt: k.GetExpiresAt(),
+		Application: app.GetId(), ApplicationName: app.GetName(),
+	})
+	return err
 }
 
 // addExternalKeys adds the application keys at other key managers. Those at the built-in one are clients here.

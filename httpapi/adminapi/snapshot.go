@@ -36,7 +36,7 @@ func (a *api) snapshotEndpoints() []endpoint {
 		{method: "POST", path: clusterPath + "/backups", backupToken: true, serve: a.confirmBackup},
 		{
 			method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout,
-			query: []string{"foreign", "replace", "exact", "dry_run"}, serve: a.restoreSnapshot,
+			query: []string{"foreign", "replace", "exact", "dry_run", "expect"}, serve: a.restoreSnapshot,
 		},
 	}
 }

@@ -32,7 +32,7 @@ func (a *api) restoreSnapshot(r *request) error {
 		return err
 	}
 
-	options := member.RestoreOptions{Foreign: foreign, Replace: replace, Exact: exact, DryRun: dryRun}
+	options := member.RestoreOptions{Foreign: foreign, Replace: replace, Exact: exact, DryRun: dryRun, Expect: r.query.Get("expect")}
 	if httpapi.AcceptWeight(r.RequestCtx, eventStream) > 0 {
 		return a.streamRestore(r, stream, options)
 	}

@@ -632,6 +632,9 @@ type AccessChange struct {
 	Anonymous *bool  `json:"anonymous,omitzero"`
 	API       string `json:"api"`
 
+	// APITitle The title and version of that API, if it has a title
+	APITitle string `json:"api_title,omitzero"`
+
 	// Application Its ID
 	Application     string `json:"application,omitzero"`
 	ApplicationName string `json:"application_name,omitzero"`
@@ -639,6 +642,7 @@ type AccessChange struct {
 	// Audience The audience that it now needs, or whose tokens it loses or gains
 	Audience   string `json:"audience,omitzero"`
 	ClientID   string `json:"client_id,omitzero"`
+	ClientName string `json:"client_name,omitzero"`
 	KeyManager string `json:"key_manager,omitzero"`
 
 	// KeyType If it has keys of both types, and only those of one lose
@@ -649,6 +653,9 @@ type AccessChange struct {
 
 	// OtherAPI With `path_taken`: the API whose context or backend lies at the path in `operation`. In `cannot_move`: the newest version
 	OtherAPI string `json:"other_api,omitzero"`
+
+	// OtherAPITitle The same for `other_api`
+	OtherAPITitle string `json:"other_api_title,omitzero"`
 
 	// Reason Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
 	Reason string `json:"reason,omitzero"`
@@ -1395,7 +1402,7 @@ type AuditRow struct {
 	// Target Name or ID of the affected object
 	Target string `json:"target,omitzero"`
 
-	// TargetName Name of the affected object, if `target` is its ID
+	// TargetName Name of the affected object if `target` is its ID, or else its title or display name
 	TargetName string `json:"target_name,omitzero"`
 	Tenant     string `json:"tenant,omitzero"`
 
@@ -2799,6 +2806,10 @@ type EndlessLifetime = any
 
 // Expiring defines model for Expiring.
 type Expiring struct {
+	// Application The ID of an API key's application
+	Application     string `json:"application,omitzero"`
+	ApplicationName string `json:"application_name,omitzero"`
+
 	// Automatic Keyraft replaces it by itself
 	Automatic bool `json:"automatic"`
 
@@ -3934,6 +3945,9 @@ type NeededConfirmation struct {
 
 	// Tenant Only if it is not that of the request
 	Tenant string `json:"tenant,omitzero"`
+
+	// Title What people call that record: the title and version of an API, or the name of a client
+	Title string `json:"title,omitzero"`
 }
 
 // NotifyCredential defines model for NotifyCredential.
@@ -4464,10 +4478,13 @@ type Restored struct {
 		Outcome string `json:"outcome"`
 		Tenant  string `json:"tenant,omitzero"`
 	} `json:"changes,omitzero"`
-	DryRun         *bool `json:"dry_run,omitzero"`
-	Epoch          int64 `json:"epoch"`
-	Index          int64 `json:"index"`
-	RevocationHead int64 `json:"revocation_head"`
+	DryRun *bool `json:"dry_run,omitzero"`
+	Epoch  int64 `json:"epoch"`
+
+	// Fingerprint Of a dry run, for `expect`. A leader of format 2 gives none
+	Fingerprint    string `json:"fingerprint,omitzero"`
+	Index          int64  `json:"index"`
+	RevocationHead int64  `json:"revocation_head"`
 
 	// SafetyBackup The state that the restore has replaced
 	SafetyBackup struct {
@@ -7594,7 +7611,11 @@ type RestoreSnapshotParams struct {
 	Foreign Foreign `form:"foreign,omitempty" json:"foreign,omitzero"`
 	Replace bool    `form:"replace,omitempty" json:"replace,omitzero"`
 	Exact   bool    `form:"exact,omitempty" json:"exact,omitzero"`
-	DryRun  bool    `form:"dry_run,omitempty" json:"dry_run,omitzero"`
+
+	// Expect The `fingerprint` of a dry run. If the restore would now change something else, it changes nothing, and answers 409
+	// `outdated_preview`. Users, their credentials and their consents count only where they may give access
+	Expect string `form:"expect,omitempty" json:"expect,omitzero"`
+	DryRun bool   `form:"dry_run,omitempty" json:"dry_run,omitzero"`
 }
 
 // ListCrossAppRulesParams defines parameters for ListCrossAppRules.
@@ -8850,6 +8871,7 @@ func RestoreSnapshot(params *RestoreSnapshotParams) Call[Restored] {
 		setQuery(&req, "foreign", params.Foreign)
 		setQuery(&req, "replace", params.Replace)
 		setQuery(&req, "exact", params.Exact)
+		setQuery(&req, "expect", params.Expect)
 		setQuery(&req, "dry_run", params.DryRun)
 	}
 	return Call[Restored]{req}

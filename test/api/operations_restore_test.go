@@ -200,6 +200,34 @@ func TestAFollowerReportsOnARestoreByEvents(t *testing.T) {
 	assert.Regexp(t, `"last_restore":{"state":"done",.*"epoch":2`, follower.Await(200, "GET", "/admin/v1/cluster/status", nil).Body)
 }
 
+func TestARestoreDoesOnlyWhatItsDryRunHasListed(t *testing.T) {
+	t.Parallel()
+	leader := apitest.StartDev(t)
+	root := adminOf(t, leader)
+	token := root.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"suffrage":"nonvoter"}`).Field("token")
+	second := apitest.Start(t, map[string]string{"dev": "true", "non-voter": "true", "join": leader.URL, "join-token": token})
+	follower := NewClient(t, second.URL, root.Auth)
+	for _, id := range []string{"shop", "wiki", "blog"} {
+		root.Expect(201, "POST", "/admin/v1/clients", object{"client_id": id, "grant_types": []string{"client_credentials"}, "scope": "read pay"})
+	}
+	backup := follower.Await(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	root.Expect(204, "DELETE", "/admin/v1/clients/blog", nil)
+
+	seen := follower.restoreBackup(backup, "?dry_run=true").Fingerprint
+	root.Expect(200, "PATCH", "/admin/v1/clients/shop", `{"scope":"read"}`)
+	for _, node := range []*Client{root, follower} {
+		refusal := node.Expect(409, "POST", "/admin/v1/cluster/snapshot?expect="+seen, backup, "Content-Type", "application/octet-stream")
+		assert.Equal(t, member.CodeOutdatedPreview, refusal.Field("code"))
+	}
+	assert.Equal(t, "read", root.Expect(200, "GET", "/admin/v1/clients/shop", nil).Field("scope"))
+
+	// Neither a new account nor a change that stays outdates the list.
+	seen = follower.restoreBackup(backup, "?dry_run=true").Fingerprint
+	root.Expect(201, "POST", "/admin/v1/users", `{"username":"newcomer"}`)
+	root.Expect(200, "PATCH", "/admin/v1/clients/wiki", `{"enabled":false}`)
+	assert.EqualValues(t, 2, follower.restoreBackup(backup, "?expect="+seen).Epoch)
+}
+
 func TestEveryDoorNamesARestoreThatPausesWrites(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []error{command.ErrUnavailable, member.ErrStale} {

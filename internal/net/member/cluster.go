@@ -67,7 +67,12 @@ type RestoreOptions struct {
 	Replace bool // this cluster takes the place of the backup's, and is no silent copy
 	Exact   bool // also set blocks, disabled states, secrets and lost roles back
 	DryRun  bool // only report what the restore would do
+
+	Expect string // the Fingerprint of a dry run, or "" for a restore that goes on whatever it changes
 }
+
+// CodeOutdatedPreview is the code of a restore's refusal because it would not do what RestoreOptions.Expect stands for.
+const CodeOutdatedPreview = "outdated_preview"
 
 // RestoreResult describes a restore, and the cluster state after it.
 type RestoreResult struct {
@@ -75,6 +80,8 @@ type RestoreResult struct {
 	Index  uint64 `json:"index"`
 	Head   uint64 `json:"revocation_head"`
 	DryRun bool   `json:"dry_run,omitempty"`
+	// Fingerprint identifies the changes that a dry run has found. A leader of an older release gives none.
+	Fingerprint string `json:"fingerprint,omitempty"`
 	// SafetyBackup is nil after a dry run.
 	SafetyBackup *SafetyBackup     `json:"safety_backup,omitempty"`
 	Changes      []RestoreChange   `json:"changes,omitempty"`

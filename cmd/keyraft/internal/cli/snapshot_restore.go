@@ -34,8 +34,9 @@ was deleted since comes back, disabled if it can be. Only these never go back:
   - the roles and groups that a user has lost
 
 The command lists every other difference, first those that may give access, and asks before it
-goes on; a script needs --yes. The leader saves a safety backup, with which you can undo the
-restore.
+goes on. If that list is outdated by the last step, nothing is restored. With --yes, which a
+script needs, the restore goes on whatever it changes. The leader saves a safety backup, with
+which you can undo it.
 
 The command shows its progress and waits as long as it takes. Writes pause only for the last
 step. Once the snapshot is sent, the restore goes on without the command, and 'keyraft operator
@@ -94,6 +95,7 @@ func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, par
 		if err := prompt.confirm(a.io, question); err != nil {
 			return err
 		}
+		params.Expect = shown.Fingerprint
 	}
 
 	result, answer, err := a.sendSnapshot(ctx, path, f, params)

@@ -118,8 +118,8 @@ Changes: 2, of which 1 may give access.
 `
 	for answer, requests := range map[string]int{"y\n": 2, "n\n": 1} {
 		n := newFakeNode(t, map[string][]fakeResponse{
-			"POST /admin/v1/cluster/snapshot?dry_run=true": {{200, `{"dry_run":true,` + changes, nil}},
-			"POST /admin/v1/cluster/snapshot":              {{200, `{"epoch":2,` + changes, nil}},
+			"POST /admin/v1/cluster/snapshot?dry_run=true": {{200, `{"dry_run":true,"fingerprint":"f1",` + changes, nil}},
+			"POST /admin/v1/cluster/snapshot?expect=f1":    {{200, `{"epoch":2,` + changes, nil}},
 		})
 		c := snapshotCall("restore", path)
 		c.terminal = true
