@@ -104,7 +104,7 @@ test('catalogue', async (t) => {
   })
 
   await t.test('the form hides the API from those without a subscription', async () => {
-    await ada.go('/apis/parcels?tab=access', 'parcels')
+    await ada.go('/apis/parcels?tab=access', 'Parcels')
     await ada.field('Visible in the catalogue to').selectOption('subscribers')
     await ada.button('Save')
     await becomes(async () => (await admin('GET', '/apis/parcels')).visibility, 'subscribers')

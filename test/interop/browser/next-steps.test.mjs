@@ -204,6 +204,39 @@ test('an administrator', async (t) => {
     await ada.picture('next-audit')
   })
 
+  await t.test('reads titles and names, and finds an API in the audit log by its title', async () => {
+    await admin('POST', '/apis', { name: 'trains', title: 'Späte Züge', version: '2', subscription: 'open' })
+    await admin('POST', '/clients', { client_id: 'c2', client_name: 'Überweisung', grant_types: ['client_credentials'] })
+    await ada.go('/clients/c2', 'Überweisung')
+    await ada.button('Delete')
+    await ada.dialog.getByText('Überweisung (c2) · Späte Züge 2: the client is deleted').waitFor()
+    await ada.dialog.getByText('Callers that can no longer use Späte Züge 2, or a part of it: 1').waitFor()
+    await ada.picture('titles-client')
+
+    await ada.go('/apis/trains', 'Späte Züge')
+    await ada.picture('titles-api')
+    await ada.button('Delete')
+    await ada.window.getByRole('dialog', { name: 'Späte Züge 2' }).waitFor()
+
+    await ada.go('/audit', 'Audit log')
+    await ada.field('Name').fill('späte')
+    await ada.button('Search')
+    await ada.main.locator('tbody tr').filter({ hasNotText: 'Späte Züge' }).first().waitFor({ state: 'detached' })
+    await ada.row('create api trains (Späte Züge)').waitFor()
+  })
+
+  await t.test('sees the hops of a client', async () => {
+    for (const name of ['shelves', 'invoices']) {
+      await admin('POST', '/scopes', { name: `${name}:read`, api: name })
+      await admin('POST', '/apis', { name, audience: [`https://${name}.example`], operations: [{ path: '/*', scopes: [`${name}:read`] }] })
+    }
+    const hops = [{ from: 'shelves:read', to: 'invoices:read' }, { from: 'invoices:read', to: 'shelves:read' }]
+    await admin('POST', '/clients', { client_id: 'relay', grant_types: ['urn:ietf:params:oauth:grant-type:token-exchange'], hops })
+    await ada.go('/clients/relay?tab=hops', 'relay')
+    await ada.row('shelves:read').nth(1).getByRole('link', { name: 'invoices' }).waitFor()
+    await ada.picture('hops')
+  })
+
   await t.test('gives an agent the code flow with a redirect URI, and is told of a past end in her own words', async () => {
     await ada.go('/agents', 'Agents')
     await ada.button('New agent')
@@ -265,7 +298,10 @@ test('an administrator', async (t) => {
     const rita = await signedIn(t, await newUser({ roles: ['keyraft-reader'] }))
     await rita.main.getByText('Tokens issued').first().waitFor()
     assert.equal(await rita.main.getByText('First steps').count(), 0)
+    await rita.row('API key').getByText('Till').waitFor()
     await rita.picture('next-reader')
+    await rita.go('/revoke', 'Revoke tokens')
+    assert.equal(await rita.main.locator('form').count(), 0)
     await rita.go('/kerberos', 'Kerberos')
     await rita.main.getByText('No realms yet.', { exact: true }).waitFor()
   })

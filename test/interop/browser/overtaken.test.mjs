@@ -1,6 +1,7 @@
 // A write that a colleague has overtaken never looks as if it had worked, and none does more than the page has shown.
 
 import assert from 'node:assert/strict'
+import { generateKeyPairSync } from 'node:crypto'
 import { after, before, test } from 'node:test'
 import { address, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, quit, told } from './browser.mjs'
@@ -141,9 +142,9 @@ test('an operation that a colleague has removed stays removed', async (t) => {
   await ada.main.getByRole('checkbox', { name: /WebSocket/ }).click()
   await api('PATCH', '/apis/menus', { operations: [{ path: '/a' }] })
   await ada.button('Save')
-  await told(ada.window, 'somebody else changed this record')
+  await told(ada.window, 'Your input for “Operations” no longer fits them')
   await ada.button('Save')
-  await ada.window.getByText('Saved.').waitFor()
+  await ada.window.getByText('Your dropped input was not saved.').waitFor()
   assert.deepEqual((await api('GET', '/apis/menus')).operations.map((o) => o.path), ['/a'])
 })
 
@@ -168,10 +169,55 @@ test("an import names the API's owner, and applies only what it has shown", asyn
   await ada.picture('overtaken-import')
   assert.deepEqual((await api('GET', '/apis/trains')).operations, operations)
   await ada.button('Import')
-  await ada.dialog.getByText('GET /a is closed at trains, and opens.').waitFor()
+  await ada.dialog.getByText('GET /a is closed at trains 1, and opens.').waitFor()
   await ada.dialog.getByRole('button').last().click()
   await heading(ada.window, 'trains')
   assert.equal((await api('GET', '/apis/trains')).owner, owner.id)
+})
+
+test('an import drops a preview that no longer holds, whatever has outdated it', async (t) => {
+  const ada = await operator(t)
+  const documentOf = (...paths) => JSON.stringify({ openapi: '3.1.0', info: { title: 'Fresh', version: '1' }, paths: Object.fromEntries(paths.map((path) => [path, { get: {} }])) })
+  const preview = async (query, document) => {
+    await ada.go(`/apis/new/import${query}`, 'Import a document')
+    await ada.main.locator('input[type=file]').setInputFiles({ name: 'api.json', mimeType: 'application/json', buffer: Buffer.from(document) })
+    await ada.main.getByRole('button', { name: 'Import', exact: true }).waitFor()
+  }
+
+  await preview('', documentOf('/mine'))
+  await api('POST', '/api-imports', { document: documentOf('/theirs', '/more') })
+  await ada.button('Import')
+  await told(ada.window, 'This import is now refused.')
+  await ada.main.getByText('it may be another service').waitFor()
+  assert.equal(await ada.main.getByText('This API is new').or(ada.main.getByRole('button', { name: 'Import', exact: true })).count(), 0)
+  await ada.picture('overtaken-namesake')
+
+  await preview('?name=fresh', documentOf('/theirs'))
+  await api('POST', '/subscriptions', { api: 'fresh', application: (await api('POST', '/applications', { name: 'Latecomer' })).id })
+  await ada.button('Import')
+  await told(ada.window, 'These are the differences now.')
+  await ada.main.getByText(/Latecomer · Fresh 1/).waitFor()
+  assert.equal((await api('GET', '/apis/fresh')).operations.length, 2)
+})
+
+test("input goes with the field that a colleague's change has taken away, and the form says so", async (t) => {
+  const ada = await operator(t)
+  const former_keys = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ type: 'spki', format: 'pem' })
+  const inDays = (days) => Math.floor(Date.now() / 1000) + days * 86_400
+  await api('PATCH', '/tenants/default', { former_keys, former_keys_until: inDays(5) })
+  await ada.go('/policy', 'Token policy')
+  await ada.field('Accept its tokens until').fill(new Date(inDays(9) * 1000).toISOString().slice(0, 16))
+  await ada.field('Its token endpoint').fill('https://id.example/token')
+  await api('PATCH', '/tenants/default', { former_keys: null, former_keys_until: null })
+  await ada.button('Save')
+  await told(ada.window, 'Your input for “Accept its tokens until” no longer fits them')
+  await ada.main.locator('.conflicts li', { hasText: /^Accept its tokens until: \w+ \d+, \d{4}/ }).waitFor()
+  await ada.picture('overtaken-field')
+
+  await ada.button('Save')
+  await ada.window.getByText('Your dropped input was not saved.').waitFor()
+  const stored = await api('GET', '/tenants/default')
+  assert.deepEqual([stored.former_keys_until, stored.former_token_endpoint], [undefined, 'https://id.example/token'])
 })
 
 test('a token is revoked with its scheme, and a later check replaces the receipt', async (t) => {
@@ -183,6 +229,7 @@ test('a token is revoked with its scheme, and a later check replaces the receipt
   await ada.main.locator('textarea').first().fill(`Bearer ${token}`)
   await ada.button('Revoke')
   await ada.main.getByText(/^Revoked \(event/).waitFor()
+  await ada.picture('revoked')
   assert.equal((await post('introspect', { token })).active, false)
   await ada.button('Check earlier revocations')
   await ada.main.getByText(/^All revocations up to/).waitFor()
@@ -236,4 +283,32 @@ test("a deletion spares a colleague's new record of the same name", async (t) =>
     await ada.window.getByText('Deleted.').waitFor()
     await assert.rejects(api('GET', `${list}/twin`))
   }
+})
+
+// It is the last, since a restore ends every session.
+test('a restore does only what its list has shown', async (t) => {
+  const ada = await operator(t, { allowed: /status of (4|503)|net::ERR_/ })
+  await api('POST', '/clients', { client_id: 'narrowed', scope: 'read pay', grant_types: ['client_credentials'] })
+  const backup = await fetch(`${address}/admin/v1/cluster/snapshot`, { headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}` } })
+  await ada.go('/cluster', 'Cluster')
+  await ada.main.locator('input[type=file]').setInputFiles({ name: 'b.snapshot', mimeType: 'application/octet-stream', buffer: Buffer.from(await backup.arrayBuffer()) })
+  const restore = async () => {
+    await ada.button('Restore a backup')
+    await ada.field('Type b.snapshot to confirm').fill('b.snapshot')
+    await ada.confirm('Restore a backup')
+  }
+
+  await ada.button('Show what would change')
+  await ada.main.getByText('No record differs from the backup.').waitFor()
+  await api('PATCH', '/clients/narrowed', { scope: 'read' })
+  await restore()
+  await told(ada.window, 'Nothing was restored')
+  await ada.picture('overtaken-restore')
+  assert.equal((await api('GET', '/clients/narrowed')).scope, 'read')
+
+  await ada.button('Show what would change')
+  await ada.main.getByText('scopes: + pay').waitFor()
+  await restore()
+  await ada.main.getByText(/Restored: epoch 2/).waitFor()
+  assert.match((await api('GET', '/clients/narrowed')).scope, /pay/)
 })

@@ -30,7 +30,7 @@ export function listForms() {
 
 export const operator = (t, options) => signedIn(t, undefined, { allowed: /status of 4|net::ERR_(FAILED|INTERNET_DISCONNECTED)/, ...options })
 
-export const isWrite = (r) => r.method() !== 'GET' && isReal(r) && !/(preview|discover|passes|\/portal\/session)$/.test(new URL(r.url()).pathname)
+export const isWrite = (r) => r.method() !== 'GET' && isReal(r) && !r.postData()?.includes('"dry_run":true') && !/(preview|discover|passes|\/portal\/session)$/.test(new URL(r.url()).pathname)
 
 // befall hands the page's writes to mishap while steps run, and returns how many there were.
 export async function befall(window, mishap, steps) {

@@ -183,6 +183,8 @@ test('Try it', async (t) => {
     const [fill, byPage] = [() => bob.field('photo').setInputFiles(png), { env: { PARAM_PHOTO: png.name } }]
     const parts = (name) => [textPart(name, '{"name":"Rex"}', 'application/json'), filePart('photo', png)]
     await assertSent('POST /spring', fill, ['/spring?page=0&sort=name%2Casc&sort=age', 'multipart/form-data', parts('dog')], byPage)
+    await bob.open('kennel', 'POST /spring')
+    await bob.picture('try-object')
     await assertSent('POST /related', fill, ['/related', 'multipart/related', parts('meta')], byPage)
   })
 

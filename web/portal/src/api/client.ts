@@ -84,8 +84,11 @@ const retryAfter = (answer: Response) => {
 }
 
 /** changesNothing reports whether a request only reads, as previews and dry runs do too. */
-const changesNothing = (method: string, path: string) =>
-  method === 'GET' || /[?&]dry_run=true(&|$)/.test(path) || (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
+const changesNothing = (path: string, { method = 'GET', body }: RequestInit) =>
+  method === 'GET' ||
+  /[?&]dry_run=true(&|$)/.test(path) ||
+  (path.includes('/api-imports') && String(body).includes('"dry_run":true')) ||
+  (method === 'POST' && /(\/(explain|discover|passes)|[/-]preview)$/.test(path))
 
 const noAnswer = (reads: boolean) => new Problem(0, reads ? 'unreachable' : 'outcome_unknown', '')
 
@@ -100,7 +103,7 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
       credentials: 'same-origin',
       headers: { Accept: 'application/json', 'Accept-Language': document.documentElement.lang, 'X-Keyraft-Portal': '1', ...init.headers },
     })
-  const reads = changesNothing(init.method ?? 'GET', path)
+  const reads = changesNothing(path, init)
   let answer: Response
   try {
     answer = await ask()
@@ -200,11 +203,10 @@ export const call = async <P extends keyof paths, M extends Method>(
   }
   const target = () => (query.size ? `${at}?${query}` : at)
   const init = { method: method.toUpperCase(), body: JSON.stringify(o.body), signal: o.signal }
-  const reads = changesNothing(init.method, target())
+  const reads = changesNothing(target(), init)
   const request = `${method} ${at} ${init.body}`
 
-  const isPreview = reads || Boolean((o.body as { dry_run?: boolean } | undefined)?.dry_run)
-  if (!isPreview && askAboutScopes && mayBringScopes.test(`${method} ${path}`)) query.set('ask_new_scopes', 'true')
+  if (!reads && askAboutScopes && mayBringScopes.test(`${method} ${path}`)) query.set('ask_new_scopes', 'true')
 
   const prepare = async () => {
     const headers: Record<string, string> = reads ? {} : { 'Idempotency-Key': crypto.randomUUID() }
@@ -242,7 +244,7 @@ export const call = async <P extends keyof paths, M extends Method>(
         return undefined as never // the first attempt has deleted it
       }
       if (e.code === 'new_scopes' && askAboutScopes) {
-        const answer = isPreview ? 'grant_new_scopes' : await askAboutScopes(e)
+        const answer = reads ? 'grant_new_scopes' : await askAboutScopes(e)
         options = { ...options, [answer]: true }
         query.set(answer, 'true')
       } else if (e.status === 412 && !reads) {

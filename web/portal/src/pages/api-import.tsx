@@ -3,8 +3,8 @@ import { useState } from 'react'
 import { useLocation, useSearch } from 'wouter'
 import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
-import { AccessChanges, askToConfirm, optionsOf } from '../parts/access-changes'
-import { useAct } from '../parts/act'
+import { AccessChanges, askToConfirm, gistOf, optionsOf } from '../parts/access-changes'
+import { isOvertaken, useAct } from '../parts/act'
 import { Failure } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { Rows } from '../parts/listing'
@@ -28,6 +28,11 @@ const schemeOf = (text: string) => {
   const [name, ...scope] = text.split('=')
   return [name, scope.length ? scope.join('=') : null] as const
 }
+
+/** isRefusal reports whether the server has judged an import, and found fault with it. */
+const isRefusal = (error: unknown) => isOvertaken(error) || (error instanceof Problem && [400, 403].includes(error.status))
+
+const tryImport = (body: Import) => call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } })
 
 /** APIImport creates or updates an API from a document, after a preview. ?name=orders names the API, and ?owner= its developer. */
 export const APIImport = () => {
@@ -58,28 +63,45 @@ export const APIImport = () => {
       schemes: Object.fromEntries(form.values.schemes.map(schemeOf)),
       document: await textOf(source),
     }
-    return { file: source, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
+    return { file: source, settings, body, report: await tryImport(body) }
   }, [])
   const save = useAct(
     async () => {
       const { body, report } = preview.data!
       const changes = report.access_changes
+
+      // The server compares the changes with those of the preview, but not whom they concern, nor why it refuses them.
+      const isOutdated = async () => {
+        const now = await tryImport(body).catch((error: unknown) => {
+          if (!isRefusal(error)) throw error
+        })
+        return !now || now.fingerprint !== report.fingerprint || gistOf(now.access_changes) !== gistOf(changes)
+      }
+      const outdated = new Problem(412, 'precondition_failed', '')
+
       try {
         return await call('post', '/admin/v1/api-imports', {
           body: { ...body, expect: report.fingerprint },
           query: optionsOf(changes),
-          before: () => askToConfirm(t, changes),
+          before: async () => {
+            await askToConfirm(t, changes)
+            if (await isOutdated()) throw outdated
+          },
         })
       } catch (error) {
-        if (!(error instanceof Problem && error.status === 412)) throw error
-        await preview.mutateAsync(file).catch(form.setProblem)
-        throw t('import.outdated')
+        if (error !== outdated && !(isRefusal(error) && (await isOutdated()))) throw error
+        const isShown = await preview.mutateAsync(file).catch(form.setProblem)
+        throw t(isShown ? 'import.outdated' : 'import.overtaken')
       }
     },
     ['apis', 'scopes', 'roles', 'subscriptions'],
     (report) => go(`/apis/${idOf(report.name)}`),
   )
   useResultOf(save, settings, file?.name, file?.lastModified)
+  const previewAgain = () => {
+    save.reset() // its error is about the preview before
+    return preview.mutateAsync(file)
+  }
   const rename = (name: string) => {
     if (form.values.owner === query.get('owner')) form.set('owner', '') // she owns the API that the link has named
     form.set('name', name)
@@ -89,7 +111,7 @@ export const APIImport = () => {
   return (
     <Page title={t('import.title')} intro={t('import.intro')} back={apiList}>
       <Section>
-        <Form of={form} act={preview}>
+        <Form of={form} act={{ ...preview, mutateAsync: previewAgain }}>
           <FileInput
             label={t('import.file')}
             placeholder={t('common.choose_file')}
@@ -125,6 +147,7 @@ export const APIImport = () => {
           <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />
           <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />
           <Checkbox label={t('import.overwrite')} {...form.flag('overwrite')} />
+          {!seen && <Failure error={save.error} />}
           {file && !seen && <Submit error={preview.error} label={t('import.preview')} />}
         </Form>
       </Section>

@@ -4,6 +4,7 @@ import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
+import { titleIn } from '../parts/catalogue'
 import { Dialog } from '../parts/dialog'
 import { useForm } from '../parts/form'
 import { mayDiscard } from '../parts/guards'
@@ -78,7 +79,7 @@ const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => 
   return (
     <Dialog opened title={t('apis.new_version')} onClose={onClose}>
       <Form of={form} act={save}>
-        <Text size="sm">{t('apis.new_version_help', { name: of.name })}</Text>
+        <Text size="sm">{t('apis.new_version_help', { name: titleIn(of) })}</Text>
         <TextInput
           label={t('cluster.version')}
           placeholder="v2"

@@ -4,11 +4,12 @@ import { call, versionOf } from '../api/client'
 import { useGet } from '../api/queries'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { APIUsage } from '../parts/calls-of-api'
-import { entryPage } from '../parts/catalogue'
+import { entryPage, titleIn } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
 import { APIState, Deprecate, OwnersDeprecationNotice } from '../parts/deprecation'
 import { NextStep } from '../parts/next-step'
 import { ReadOnly } from '../parts/offer'
+import { Hint } from '../parts/parts'
 import { Delete, isLoaded, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { useOwns, useRights } from '../parts/session'
 import { WaitingNotice } from '../parts/waiting'
@@ -41,10 +42,15 @@ export const OneAPI = ({ id }: { id: string }) => {
   const scopes = [...new Set([...(a.scopes ?? []), ...(a.operations ?? []).flatMap((r) => r.scope_sets?.flat() ?? r.scopes ?? [])])]
   return (
     <RecordPage
-      title={name}
+      title={a.title ?? name}
       intro={isOneLine(a.description) ? a.description : undefined}
       back={apiList}
-      state={<APIState of={a} />}
+      state={
+        <>
+          {a.title && a.title !== name && <Hint>{name}</Hint>}
+          <APIState of={a} />
+        </>
+      }
       actions={
         <>
           <Button component={Link} href={`/explain?${new URLSearchParams({ api: name })}`} variant="light">
@@ -62,7 +68,7 @@ export const OneAPI = ({ id }: { id: string }) => {
               <ReadOnly when={isHeldOff}>
                 <Toggle
                   enabled={a.enabled}
-                  title={name}
+                  title={titleIn(a)}
                   changes={['apis']}
                   set={(enabled) => call('patch', '/admin/v1/apis/{id}', { path, body: { enabled } })}
                   text={
@@ -79,7 +85,7 @@ export const OneAPI = ({ id }: { id: string }) => {
               <Delete
                 toBin
                 back={apiList}
-                title={name}
+                title={titleIn(a)}
                 word={name}
                 changes={['apis', 'subscriptions']}
                 act={() => call('delete', '/admin/v1/apis/{id}', { path, match: versionOf(a) })}
@@ -101,7 +107,6 @@ export const OneAPI = ({ id }: { id: string }) => {
         </>
       }
       facts={[
-        [t('catalogue.api_title'), a.title],
         [t('apis.address'), a.address],
         [t('apis.backend_url'), a.backend],
         [t('apis.sandbox_backend'), a.sandbox_backend],

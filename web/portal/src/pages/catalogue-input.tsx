@@ -99,16 +99,17 @@ export const Input = ({ of: p, document = {}, value, readOnly, onChange }: Props
   const bodyType = isFile ? (files.length ? typeOfFile(files[0], p.fileTypes) : p.fileTypes?.[0]) : p.type
   const name = p.name === rest ? t('try.rest') : p.name === anyFields ? t('try.fields') : p.name
   const label = p.in === 'body' ? [t('try.body'), bodyType && `(${bodyType})`].join(' ').trim() : name
+  const type = p.in !== 'body' && !isFile && typeOfField(t, document, p.schema, p.name)
   const facts = [
     p.in !== 'body' && t(`try.in.${p.in}`),
-    p.in !== 'body' && !isFile && typeOfField(t, document, p.schema, p.name),
+    !(p.kind === 'object' && type === 'object') && type,
     p.in !== 'body' && isFile && p.fileTypes?.join(', '),
     (p.kind === 'list' || p.kind === 'object') && t(`try.as.${p.kind}`),
     isFile && p.encoding && t('try.encoded', { encoding: p.encoding }),
   ]
   const common = { of: p, label, required: p.required, description: facts.filter(Boolean).join(', ') }
   return (
-    <div>
+    <div style={p.kind === 'object' ? { gridColumn: '1 / -1' } : undefined}>
       {isFile ? (
         <Files {...common} files={files} disabled={readOnly} onChange={onChange} />
       ) : (

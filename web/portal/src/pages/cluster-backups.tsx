@@ -1,6 +1,6 @@
 import { Alert, Checkbox, FileButton, Group, Progress, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { useEffect, useState } from 'react'
+import { useEffect, useRef, useState } from 'react'
 import { call, Problem, saveLarge, send, stamp } from '../api/client'
 import type { components } from '../api/schema'
 import { useAct } from '../parts/act'
@@ -97,27 +97,55 @@ const RestoreReport = ({ result }: { result: Restored }) => {
   )
 }
 
+type Choice = { file: File; foreign: boolean; replace: boolean }
+type Preview = Choice & { result: Restored }
+
+const upload = async ({ file, foreign, replace }: Choice, options: Record<string, string>) => {
+  const query = new URLSearchParams({ foreign: String(foreign), replace: String(foreign && replace), ...options })
+  const answer = await send(`${snapshotPath}?${query}`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/octet-stream' },
+    body: file,
+  })
+  return (await answer.json()) as Restored
+}
+
 /** Backups shows the progress of backups. They run on the nodes, so they continue when the user leaves the page. */
 export const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['StoredBackup'] }) => {
   const t = useText()
   const [file, setFile] = useState<File | null>(null)
+  const clearInput = useRef<() => void>(null)
   const [foreign, setForeign] = useState(false)
   const [replace, setReplace] = useState(false)
   const download = useAct(() => saveLarge(snapshotPath, `keyraft-${stamp()}.snapshot`), [])
-  const upload = async (body: File, dryRun: boolean) => {
-    const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&replace=${foreign && replace}&dry_run=${dryRun}`, {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/octet-stream' },
-      body,
-    })
-    return (await answer.json()) as Restored
-  }
-  const [preview, setPreview] = useState<{ file: File; foreign: boolean; replace: boolean; result: Restored }>()
-  const compare = useAct(async (file: File) => setPreview({ file, foreign, replace, result: await upload(file, true) }), [])
+  const [preview, setPreview] = useState<Preview>()
+  const compare = useAct(async (file: File) => {
+    restore.forget()
+    const choice = { file, foreign, replace }
+    setPreview({ ...choice, result: await upload(choice, { dry_run: 'true' }) })
+  }, [])
   const planned = preview?.file === file && preview.foreign === foreign && preview.replace === replace ? preview.result : undefined
-  const restore = useWork('restore', async (body: File, tell: (result: Restored) => void) => tell(await upload(body, false)), [
-    'everything',
-  ])
+  const choose = (choice?: Choice) => {
+    clearInput.current?.() // or the same file could not be chosen again
+    setPreview(undefined)
+    setFile(choice?.file ?? null)
+    setForeign(choice?.foreign ?? false)
+    setReplace(choice?.replace ?? false)
+  }
+  const restore = useWork(
+    'restore',
+    async (seen: Preview, tell: (result: Restored) => void) => {
+      const { fingerprint } = seen.result
+      try {
+        tell(await upload(seen, { dry_run: 'false', ...(fingerprint && { expect: fingerprint }) }))
+      } catch (error) {
+        if (!(error instanceof Problem && error.code === 'outdated_preview')) throw error
+        choose(seen)
+        throw t('cluster.restore_outdated')
+      }
+    },
+    ['everything'],
+  )
   const size = (bytes: number) =>
     bytes < 2 ** 20
       ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB`
@@ -146,7 +174,7 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
           <WriteButton variant="light" {...download.button()}>
             {t('cluster.download')}
           </WriteButton>
-          <FileButton onChange={setFile}>
+          <FileButton onChange={setFile} resetRef={clearInput}>
             {(props) => (
               <WriteButton {...props} variant="default">
                 {file?.name ?? t('cluster.restore')}
@@ -160,13 +188,9 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
               title={t('cluster.restore')}
               text={t('cluster.restore_help')}
               word={file.name}
-              act={async () => void restore.begin(file)}
+              act={async () => void restore.begin(preview!)}
               changes={[]}
-              done={() => {
-                setFile(null)
-                setForeign(false)
-                setReplace(false)
-              }}
+              done={() => choose()}
             />
           )}
         </Group>

@@ -48,7 +48,7 @@ export const OneProvider = ({ id }: { id: string }) => {
         <>
           <Toggle
             enabled={p.enabled}
-            title={p.name}
+            title={p.display_name || p.name}
             text={t('providers.disable_help')}
             changes={lists}
             set={(enabled) => call('patch', '/admin/v1/identity-providers/{id}', { path, body: { enabled } })}
@@ -56,7 +56,7 @@ export const OneProvider = ({ id }: { id: string }) => {
           <Delete
             toBin
             back={back}
-            title={p.name}
+            title={p.display_name || p.name}
             text={t('providers.delete_help')}
             word={p.name}
             changes={lists}

@@ -93,7 +93,7 @@ export const OneManager = ({ id }: { id: string }) => {
             <Delete
               toBin
               back={back}
-              title={m.name}
+              title={title}
               word={m.name}
               force={t('managers.delete_used')}
               text={

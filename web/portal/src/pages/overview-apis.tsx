@@ -115,6 +115,7 @@ const results = ['served', 'failed', 'refused', 'throttled'] as const
 /** BusyAPIs ranks the user's APIs by their last 24 hours: first those that fail, then those with the most calls. */
 export const BusyAPIs = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
   const t = useText()
+  const mayWrite = useMayWrite()
   const { data, error } = useQuery({
     queryKey: ['usage', 'recent'],
     refetchInterval: 30_000,
@@ -152,7 +153,7 @@ export const BusyAPIs = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
   const intro = data && data.length >= mostRanked ? t('home.busy_some', { n: count(t, data.length) }) : t('home.busy_help')
   return (
     <Section
-      title={t('home.busy')}
+      title={t(mayWrite ? 'home.busy' : 'home.busy_all')}
       intro={intro}
       actions={
         <Anchor component={Link} href="/apis" size="sm">

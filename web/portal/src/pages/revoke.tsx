@@ -10,6 +10,7 @@ import { Failure, useExplain } from '../parts/failure'
 import { useForm } from '../parts/form'
 import { bare } from '../parts/jwt'
 import { builtIn } from '../parts/mapping'
+import { ForWriters } from '../parts/offer'
 import { Page, Section } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { ask } from '../parts/question'
@@ -79,36 +80,39 @@ const Request = ({ asked }: { asked: URLSearchParams }) => {
     <Page title={t('revoke.title')} intro={t('revoke.intro')} actions={checkButton}>
       <Failure error={check.error} />
       {checked && <Receipt of={checked} waiting={false} title={t('revoke.checked', { seq: checked.seq })} />}
-      <Section>
-        <Form of={form} act={submit}>
-          <NativeSelect
-            label={t('revoke.what')}
-            data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))}
-            value={v.kind}
-            onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })}
-          />
-          {v.kind !== 'all' && (
-            <TargetField
-              kind={v.kind}
-              isForeign={![builtIn, ''].includes(key_manager)}
-              autoFocus={isFresh}
-              value={v.value}
-              onChange={(value) => form.set('value', value)}
+      <ForWriters>
+        {' '}
+        <Section>
+          <Form of={form} act={submit}>
+            <NativeSelect
+              label={t('revoke.what')}
+              data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))}
+              value={v.kind}
+              onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })}
             />
-          )}
-          {foreign.includes(v.kind) && (
-            <Picker
-              of="managers"
-              label={t('explain.key_manager')}
-              description={t('revoke.key_manager_help')}
-              placeholder={t(isAll ? 'apis.all' : 'managers.built_in')}
-              {...form.pick('key_manager')}
-            />
-          )}
-          {hasTarget && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
-          <Submit error={revoke.error} loading={revoke.running} label={t('revoke.do')} />
-        </Form>
-      </Section>
+            {v.kind !== 'all' && (
+              <TargetField
+                kind={v.kind}
+                isForeign={![builtIn, ''].includes(key_manager)}
+                autoFocus={isFresh}
+                value={v.value}
+                onChange={(value) => form.set('value', value)}
+              />
+            )}
+            {foreign.includes(v.kind) && (
+              <Picker
+                of="managers"
+                label={t('explain.key_manager')}
+                description={t('revoke.key_manager_help')}
+                placeholder={t(isAll ? 'apis.all' : 'managers.built_in')}
+                {...form.pick('key_manager')}
+              />
+            )}
+            {hasTarget && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
+            <Submit error={revoke.error} loading={revoke.running} label={t('revoke.do')} />
+          </Form>
+        </Section>
+      </ForWriters>
       {told && !checked && <Receipt of={told} waiting={revoke.running} />}
     </Page>
   )

@@ -1,4 +1,4 @@
-import { Checkbox, PasswordInput, TextInput } from '@mantine/core'
+import { Checkbox, Input, PasswordInput, Stack, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -148,11 +148,16 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           {...form.text('password')}
         />
         <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
-        {builtInRoles
-          .filter((role) => role !== reader || !lacksReaders)
-          .map((role) => (
-            <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
-          ))}
+        <Stack role="group" aria-label={t('users.roles')} gap="sm">
+          <Input.Label component="div" mb={0}>
+            {t('users.roles')}
+          </Input.Label>
+          {builtInRoles
+            .filter((role) => role !== reader || !lacksReaders)
+            .map((role) => (
+              <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
+            ))}
+        </Stack>
         <Submit label={t('common.create')} />
       </Form>
     </Dialog>

@@ -5,6 +5,7 @@ import { call, onWrite } from '../api/client'
 import type { components } from '../api/schema'
 import { hasText, useText, type Text as Texts } from '../text/text'
 import { Failure } from './failure'
+import { labelOf } from './labels'
 import { builtIn } from './mapping'
 import { ask, Questions } from './question'
 
@@ -36,12 +37,15 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
     if (e.anonymous) return t('changes.anonymous')
     if (e.application) return e.application_name ?? e.application
     if (!e.client_id) return e.key_manager ? t('changes.others', { name: e.key_manager }) : t('changes.tenant')
-    return e.key_manager === builtIn ? e.client_id : `${e.client_id} (${e.key_manager})`
+    if (e.key_manager !== builtIn) return `${e.client_id} (${e.key_manager})`
+    return e.client_name && e.client_name !== e.client_id ? `${e.client_name} (${e.client_id})` : e.client_id // two may share a name
   }
   const detailOf = (e: Schemas['AccessChange']) => {
-    const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting: e.setting ?? '', api: e.other_api ?? '' }
+    const setting = (e.reason === 'api_changed' && labelOf(t, e.setting!)) || e.setting || ''
+    const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting, api: e.other_api_title ?? e.other_api ?? '' }
     if (kind === 'cleared_defaults') return e.audience
     if (kind === 'cannot_move') return t(`changes.obstacle.${obstacles.find((o) => o === e.reason) ?? 'other'}`, values)
+    if (e.reason === 'caller_deleted' && e.application) return t('changes.application_deleted')
     if (e.reason) return t(`changes.${e.reason}`, values)
     return e.operation ? t('changes.gains_operation', values) : e.audience && t('changes.gains_audience', values)
   }
@@ -55,7 +59,7 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
           <List.Item key={i}>
             {nameOf(e)}
             {e.key_type && ` (${t(`changes.${e.key_type}`)})`} · {e.tenant && `${e.tenant}/`}
-            {e.api}
+            {e.api_title ?? e.api}
             {detailOf(e) && `: ${detailOf(e)}`}
           </List.Item>
         ))}
@@ -70,8 +74,9 @@ const Confirmations = ({ of }: { of: Schemas['NeededConfirmation'][] }) => {
   const describe = (c: Schemas['NeededConfirmation']) => {
     const key = `confirm.${c.reason}`
     if (t.language === 'en' && c.reason === 'cuts_off_accounts') return c.detail // it says more than the members do
-    const name = c.name ? `${c.tenant ? `${c.tenant}/` : ''}${c.name}` : t('confirm.unlisted')
-    return hasText(key) ? t(key, { name, about: c.about ?? '–', n: c.count ?? 0 }) : c.detail
+    const name = c.name ? `${c.tenant ? `${c.tenant}/` : ''}${c.title ?? c.name}` : t('confirm.unlisted')
+    const about = c.reason === 'discards_draft' ? c.about?.replace(/\w+/g, (member) => labelOf(t, member) ?? member) : c.about
+    return hasText(key) ? t(key, { name, about: about ?? '–', n: c.count ?? 0 }) : c.detail
   }
   return (
     <Alert color="yellow" role="note" title={t('confirm.list')}>
@@ -124,7 +129,8 @@ export const optionsOf = (changes?: Changes): Record<string, true> =>
 const fingerprintOf = (changes: Changes) => JSON.stringify([changes.confirmations, changes.loses, changes.gains])
 
 /** gistOf leaves out the counts of tokens and accounts, which a busy tenant changes all the time. */
-const gistOf = (changes: Changes) => JSON.stringify([changes.confirmations?.map((c) => [c.reason, c.name]), changes.loses, changes.gains])
+export const gistOf = (changes?: Changes) =>
+  JSON.stringify([changes?.confirmations?.map((c) => [c.reason, c.name]), changes?.loses, changes?.gains])
 
 /** inDialogs holds the lists that open dialogs show, about which nobody needs to be asked again. */
 const inDialogs = new Set<string>()

@@ -15,6 +15,7 @@ import { localTime, secondsOf } from './time'
 
 type Client = {
   client_id: string
+  client_name?: string
   generation: number
   shared_by?: string
   client_secret_expires_at?: number
@@ -59,13 +60,13 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
             {c.previous_secret_valid && (
               <Danger
                 label={t('secret.end_previous')}
-                title={c.client_id}
+                title={c.client_name || c.client_id}
                 text={t('secret.end_previous_help')}
                 act={endPrevious}
                 changes={lists}
               />
             )}
-            <EndLeakedSecret title={c.client_id} act={endLeaked} changes={lists} />
+            <EndLeakedSecret title={c.client_name || c.client_id} act={endLeaked} changes={lists} />
           </Group>
         )}
         {receipt && <Receipt of={receipt} waiting={false} />}

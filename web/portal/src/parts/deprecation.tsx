@@ -5,7 +5,7 @@ import { call } from '../api/client'
 import { moment, useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
 import { useAct } from './act'
-import { entryPage, useEntry, useTitle } from './catalogue'
+import { entryPage, titleIn, useEntry, useTitle } from './catalogue'
 import { Dialog } from './dialog'
 import { Failure } from './failure'
 import { useEdit } from './form'
@@ -103,7 +103,7 @@ const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onC
   const save = useAct(() => patch({ deprecated: true, sunset_at: sunset }), ['apis'], onClose)
   const undo = useAct(() => patch({ deprecated: false, sunset_at: null }), ['apis'], onClose)
   return (
-    <Dialog opened title={of.name} onClose={onClose}>
+    <Dialog opened title={titleIn(of)} onClose={onClose}>
       <Form of={form} act={save}>
         <Text size="sm">{t('sunset.help')}</Text>
         <TextInput

@@ -13,14 +13,15 @@ import { Warnings } from './warnings'
 
 const query = { limit: 1000 }
 
-type Item = { kind: string; id: string; tenant?: string; detail?: string }
+type Item = { kind: string; id: string; tenant?: string; detail?: string; application?: string; application_name?: string }
 
 /** pageOf returns the page on which an item is renewed, if there is one. */
-const pageOf = ({ kind, id }: Item) =>
+const pageOf = ({ kind, id, application }: Item) =>
   ({
     client_secret: kinds.clients.page(id),
     client_certificate: kinds.clients.page(id),
     agent: `/agents/${idOf(id)}`,
+    api_key: application && `${kinds.applications.page(application)}?tab=api-keys`,
     trusted_issuer: kinds.issuers.page(id),
     user_store: kinds.stores.page(id),
     key_manager: kinds.managers.page(id),
@@ -41,7 +42,7 @@ const Name = ({ of }: { of: Item }) => {
   return (
     <>
       {page ? <To page={page}>{name}</To> : name}
-      <Small>{[foreign, detail].filter(Boolean).join(' · ')}</Small>
+      <Small>{[foreign, of.application_name, detail].filter(Boolean).join(' · ')}</Small>
     </>
   )
 }

@@ -6,7 +6,7 @@ import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { useExplain } from './failure'
 import { withLabels } from './labels'
-import { changed, isSame, merge } from './merge'
+import { changed, isSame, losesRows, merge } from './merge'
 
 type Event = ChangeEvent<HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement>
 
@@ -100,7 +100,11 @@ export const useForm = <T extends object>(initial: T, look?: Look<T>) => {
 
 /** Conflict stops a save, because the record is no longer what its author has seen. */
 export class Conflict extends Problem {
-  constructor(readonly changes: { name: string; before: unknown; after: unknown }[]) {
+  constructor(
+    readonly changes: { name: string; before: unknown; after: unknown }[],
+    /** the fields that the user has edited. `isCut` says that the merge has dropped some of her input, and `drop` drops all of it. */
+    readonly edits: { name: string; isCut: boolean; drop: () => void }[],
+  ) {
     super(412, 'conflict', '')
   }
 }
@@ -131,7 +135,17 @@ export const useEdit = <R, T extends object>(now: R, valuesOf: (record: R) => T,
     const unseen = changed(base, theirs).filter((n) => !isSame(values[n], theirs[n]))
     if (!unseen.length) return
     rebase(theirs)
-    throw new Conflict(unseen.map((n) => ({ name: String(n), before: base[n], after: theirs[n] })))
+
+    const merged = merge(base, values, theirs)
+    const edits = changed(base, values).filter((n) => !isSame(values[n], theirs[n]))
+    throw new Conflict(
+      unseen.map((n) => ({ name: String(n), before: base[n], after: theirs[n] })),
+      edits.map((n) => ({
+        name: String(n),
+        isCut: losesRows(base[n], values[n], merged[n], String(n)),
+        drop: () => form.set(n, theirs[n]),
+      })),
+    )
   }
   /** patch returns a merge patch (RFC 7396) with only those members of the body that the user has changed */
   const patch = <B extends object>(bodyOf: (values: T) => B) => {

@@ -32,9 +32,18 @@ const ofAPIs: Partial<Record<string, Key>> = {
   allow_cookies: 'apis.cookies',
 }
 
+const ownLabel = '[class*=-label]:not(:has([class*=-label]))'
+
+/** labelsIn returns the labels of the fields that a form shows now, by their names. */
+export const labelsIn = (form: Element) => {
+  const fields = [...form.querySelectorAll<HTMLElement>('[data-field]')].toReversed() // the first of a name counts
+  return new Map(fields.map((field) => [field.dataset.field!, field.querySelector(ownLabel)?.firstChild?.textContent ?? undefined]))
+}
+export type Labels = ReturnType<typeof labelsIn>
+
 /** labelOf returns what the portal calls a field of the admin API, if it knows that. */
 export const labelOf = (t: Text, name: string) => {
-  const label = document.querySelector(`[data-field="${CSS.escape(name)}"] [class*=-label]:not(:has([class*=-label]))`)
+  const label = document.querySelector(`[data-field="${CSS.escape(name)}"] ${ownLabel}`)
   return label?.firstChild?.textContent ?? (ofAPIs[name] && t(ofAPIs[name]))
 }
 

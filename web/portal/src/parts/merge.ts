@@ -60,6 +60,14 @@ const lineLists = ['bound_claims', 'claim_mapping', 'claim_mappings', 'client_id
 
 const rowsOf = (text: unknown) => (text ? String(text).split('\n') : []).map((line) => ({ name: line.split('=')[0].trim(), line }))
 
+/** losesRows reports whether `merged` lacks a row that I have edited, since a colleague has removed it. */
+export const losesRows = (base: unknown, mine: unknown, merged: unknown, name: string) => {
+  const [before, own, after] = [base, mine, merged].map((value) => (lineLists.includes(name) ? rowsOf(value) : value))
+  if (!Array.isArray(before) || !Array.isArray(own) || !Array.isArray(after)) return false
+  const kept = new Set(after.map(nameOf))
+  return without(own, before).some((row) => !kept.has(nameOf(row)))
+}
+
 /** merge joins two changes of `base`, which is the member `name`. Where both have set one value, `mine` stays. */
 export const merge = <T>(base: T, mine: T, theirs: T, name = ''): T => {
   if (isSame(base, mine)) return theirs

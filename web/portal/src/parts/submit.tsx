@@ -1,16 +1,18 @@
-import { Alert, Box, Button, Group, Stack, type ButtonProps } from '@mantine/core'
-import { createContext, use, useLayoutEffect, useRef, useState, type ReactNode, type SyntheticEvent } from 'react'
+import { Box, Button, Group, Stack, type ButtonProps } from '@mantine/core'
+import { createContext, use, useCallback, useLayoutEffect, useRef, useState, type ReactNode, type SyntheticEvent } from 'react'
 import { useText } from '../text/text'
 import { sure } from './act'
-import { Differences } from './differences'
+import { Conflicts } from './conflicts'
 import { Failure, useExplain } from './failure'
 import { Conflict, useForm } from './form'
+import { labelsIn, type Labels } from './labels'
+import { announce } from './notice'
 import { useMayWrite } from './offer'
 
 type Act = { mutateAsync: (sure: never) => Promise<unknown>; reset: () => void; isPending: boolean; error: unknown }
 type Input = Pick<ReturnType<typeof useForm>, 'isEdited' | 'problem' | 'setProblem' | 'saved' | 'reset'> & { saves?: number }
 
-const Frame = createContext<{ of?: Input; act: Act; isReadOnly: boolean } | undefined>(undefined)
+const Frame = createContext<{ of?: Input; act: Act; isReadOnly: boolean; labels?: Labels; noteDrop: () => void } | undefined>(undefined)
 
 const disabledFields = { component: 'fieldset', disabled: true, p: 0, m: 0, bd: 0, miw: 0 } as const
 
@@ -30,10 +32,19 @@ type Props = {
 
 /** Form is the frame of every form: it runs `act`, puts errors at their fields, and marks unsaved input for the guards. */
 export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Props) => {
+  const [labels, setLabels] = useState<Labels>()
+  const hasDropped = useRef(false) // some input, for a colleague's change
+  const noteDrop = useCallback(() => void (hasDropped.current = true), [])
+  const saved = () => {
+    of?.saved()
+    if (hasDropped.current) announce('common.saved_rest')
+    hasDropped.current = false
+  }
   const submit = (e: SyntheticEvent) => {
     e.preventDefault()
     of?.setProblem(undefined)
-    act.mutateAsync(sure(act.error, forces) as never).then(of?.saved, (error) => {
+    setLabels(labelsIn(e.currentTarget))
+    act.mutateAsync(sure(act.error, forces) as never).then(saved, (error) => {
       of?.setProblem(error)
       onError?.(error)
     })
@@ -41,6 +52,7 @@ export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Pr
   const isReadOnly = !useMayWrite() && !reads
   const mayBeLeft = outlasts && act.isPending
   const reset = () => {
+    hasDropped.current = false
     of?.reset()
     act.reset()
   }
@@ -51,7 +63,7 @@ export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Pr
       aria-busy={act.isPending && !mayBeLeft}
       data-edited={(of?.isEdited && !reads && !mayBeLeft) || undefined}
     >
-      <Frame value={{ of, act, isReadOnly }}>
+      <Frame value={{ of, act, isReadOnly, labels, noteDrop }}>
         {/* A field may hold text of its own, which a save outdates. */}
         <Stack key={of?.saves} {...(isReadOnly && disabledFields)}>
           {children}
@@ -63,7 +75,7 @@ export const Form = ({ of, act, reads, outlasts, forces, onError, children }: Pr
 
 /** FormFailure shows a form's error, unless one of its fields does. `error` is that of another act of the form. */
 export const FormFailure = ({ error }: { error?: unknown }) => {
-  const { of, act } = use(Frame)!
+  const { of, act, labels, noteDrop } = use(Frame)!
   const explain = useExplain()
   const shown = error || (of ? of.problem : act.error)
 
@@ -77,7 +89,7 @@ export const FormFailure = ({ error }: { error?: unknown }) => {
   })
   return (
     <Box ref={box} display="contents">
-      {shown instanceof Conflict ? <Conflicts of={shown} /> : !isAtField && <Failure error={shown} />}
+      {shown instanceof Conflict ? <Conflicts of={shown} labels={labels} onDrop={noteDrop} /> : !isAtField && <Failure error={shown} />}
     </Box>
   )
 }
@@ -99,10 +111,3 @@ export const Submit = ({ error, label, ...button }: { error?: unknown; label?: s
     </Stack>
   )
 }
-
-const Conflicts = ({ of }: { of: Conflict }) => (
-  <Alert color="yellow" role="alert" className="conflicts">
-    {useText()('common.merged')}
-    <Differences of={of.changes} />
-  </Alert>
-)

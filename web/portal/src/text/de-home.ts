@@ -14,6 +14,7 @@ export const home = {
   'home.review_accounts': 'Konten prüfen',
   'home.view': 'Ansehen',
   'home.busy': 'Aufrufe Ihrer APIs',
+  'home.busy_all': 'Aufrufe der APIs',
   'home.busy_help': 'In den letzten 24 Stunden. Zuerst gestörte APIs, dann die meistgenutzten.',
   'home.busy_some': 'In den letzten 24 Stunden, unter den ersten {n} aufgerufenen APIs.',
   'home.failing': '{share} gescheitert',

@@ -13,6 +13,8 @@ export const operations = {
     'Zum Wiederherstellen auf anderen Maschinen brauchen Sie auch den Versiegelungsschlüssel des Clusters: den Schlüssel aus der Einstellung seal.key_file oder die Datei seal.key im Datenordner. Die Sicherung enthält ihn nicht. Bewahren Sie eine Kopie an einem anderen Ort auf.',
   'cluster.restore_safety': 'Der vorige Stand liegt als {file} im Datenordner des Knotens {node}.',
   'cluster.restore_compare': 'Änderungen anzeigen',
+  'cluster.restore_outdated':
+    'Es wurde nichts eingespielt, weil sich der Cluster geändert hat, seit Sie die Liste gesehen haben. Sehen Sie sie erneut an.',
   'cluster.restore_same': 'Kein Eintrag weicht von der Sicherung ab.',
   'cluster.restore_access': 'Kann Zugriff geben',
   'cluster.restore_other': 'Weitere Änderungen',

@@ -110,6 +110,7 @@ export const de: Record<Key, string> = {
   'common.status': 'Zustand',
   'common.actions': 'Aktionen',
   'common.saved': 'Gespeichert.',
+  'common.saved_rest': 'Ihre verworfene Eingabe wurde nicht gespeichert, alles andere schon.',
   'common.deleted': 'Gelöscht.',
   'common.once': 'Das wird nur dieses eine Mal gezeigt. Bewahren Sie es sicher auf.',
   'common.request': 'Anfrage {id}',
@@ -120,6 +121,8 @@ export const de: Record<Key, string> = {
     'Die Antwort des Servers kam nicht an. Ob dies ausgeführt wurde, ist daher unbekannt. Prüfen Sie den Eintrag, oder versuchen Sie es erneut.',
   'common.merged':
     'Nicht gespeichert, weil jemand anderes diesen Eintrag geändert hat. Das Formular enthält jetzt diese Änderungen und Ihre. Prüfen Sie es, und speichern Sie erneut.',
+  'common.merged_in_part':
+    'Nicht gespeichert, weil jemand anderes diesen Eintrag geändert hat. Das Formular enthält jetzt diese Änderungen. Ihre Eingabe bei {fields} passt nicht mehr dazu und ist verworfen. Prüfen Sie das Formular, und speichern Sie erneut.',
   'meanwhile.changed': 'Inzwischen hat jemand anderes dies geändert:',
   'meanwhile.left': 'Dies steht nicht mehr in der Liste. Es ist inzwischen abgelaufen, oder jemand anderes hat es entfernt oder geändert.',
   'meanwhile.deleted': 'Inzwischen hat jemand anderes dies gelöscht.',
@@ -494,8 +497,9 @@ export const de: Record<Key, string> = {
   'import.overwrite': 'Auch ersetzen, was von Hand geändert wurde',
   'import.owner_help':
     'Nur nötig, wenn die API einem Entwickler gehört: Nennen Sie ihn, dann behält er sie. Mit einem anderen Namen wechselt sie den Besitzer.',
+  'import.overtaken': 'Es wurde nichts importiert, weil sich seit der Vorschau etwas geändert hat. Dieser Import wird jetzt abgelehnt.',
   'import.outdated':
-    'Es wurde nichts importiert, weil sich die API seit der Vorschau geändert hat. Dies sind jetzt die Unterschiede. Prüfen Sie sie, und importieren Sie erneut.',
+    'Es wurde nichts importiert, weil sich seit der Vorschau etwas geändert hat. Dies sind jetzt die Unterschiede. Prüfen Sie sie, und importieren Sie erneut.',
   'import.preview': 'Unterschiede anzeigen',
   'import.confirm': 'Importieren',
   'import.created': 'Diese API ist neu. Operationen: {count} (geschlossen: {closed}, öffentlich: {public})',
@@ -878,7 +882,7 @@ export const de: Record<Key, string> = {
   'cluster.download': 'Sicherung herunterladen',
   'cluster.restore': 'Sicherung einspielen',
   'cluster.restore_help':
-    'Setzt den ganzen Cluster auf die Sicherung zurück, mit den aufgeführten Änderungen. Alle Sitzungen und Tokens enden, also müssen sich alle neu anmelden. API-Schlüssel gelten weiter. Einen einzelnen gelöschten Eintrag holen Sie aus dem Papierkorb zurück.',
+    'Setzt den ganzen Cluster auf die Sicherung zurück, mit den aufgeführten Änderungen. Das gilt auch für Konten, die Benutzer bis dahin anlegen oder ändern. Alle Sitzungen und Tokens enden, also müssen sich alle neu anmelden. API-Schlüssel gelten weiter. Einen einzelnen gelöschten Eintrag holen Sie aus dem Papierkorb zurück.',
   'cluster.came': 'Herunterladen: bisher {size}.',
   'cluster.saved': 'Heruntergeladen: {size}.',
   'cluster.sent': 'Einspielen: {size} von {whole} sind angekommen. Lassen Sie dieses Fenster offen, bis alles da ist.',

@@ -14,6 +14,7 @@ export const home = {
   'home.review_accounts': 'Review accounts',
   'home.view': 'View',
   'home.busy': 'Calls to your APIs',
+  'home.busy_all': 'Calls to APIs',
   'home.busy_help': 'In the last 24 hours. Failing APIs come first, then the busiest.',
   'home.busy_some': 'In the last 24 hours, among the first {n} APIs that were called.',
   'home.failing': '{share} failed',

@@ -13,6 +13,7 @@ export const operations = {
     'A restore on other machines also needs the cluster’s sealing key: the key from the setting seal.key_file, or the file seal.key in the data folder. The backup does not contain that key. Keep a copy of the key in a separate place.',
   'cluster.restore_safety': 'The safety backup is {file} in the data folder of node {node}.',
   'cluster.restore_compare': 'Show what would change',
+  'cluster.restore_outdated': 'Nothing was restored, because the cluster has changed since you saw the list. Look at it again.',
   'cluster.restore_same': 'No record differs from the backup.',
   'cluster.restore_access': 'May give access',
   'cluster.restore_other': 'Other changes',

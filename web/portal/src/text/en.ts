@@ -107,6 +107,7 @@ export const en = {
   'common.status': 'Status',
   'common.actions': 'Actions',
   'common.saved': 'Saved.',
+  'common.saved_rest': 'Your dropped input was not saved. All else is stored.',
   'common.deleted': 'Deleted.',
   'common.once': 'This value is shown only once. Store it in a safe place.',
   'common.request': 'Request {id}',
@@ -115,6 +116,8 @@ export const en = {
   'common.unknown': 'The server’s answer did not arrive, so this may or may not have been done. Check the record, or try again.',
   'common.merged':
     'Not saved, because somebody else changed this record. The form now holds their changes and yours. Review it, then save again.',
+  'common.merged_in_part':
+    'Not saved, because somebody else changed this record. The form now holds their changes. Your input for {fields} no longer fits them, and is dropped. Review the form, then save again.',
   'meanwhile.changed': 'In the meantime, somebody else has changed this:',
   'meanwhile.left': 'This is no longer in the list. In the meantime, it has ended, or somebody else has removed or changed it.',
   'meanwhile.deleted': 'In the meantime, somebody else has deleted this.',
@@ -484,8 +487,9 @@ export const en = {
   'import.overwrite': 'Also replace what was changed by hand',
   'import.owner_help':
     'Needed only if the API belongs to a developer: name that developer, who keeps it. Any other name becomes its owner.',
+  'import.overtaken': 'Nothing was imported, because something has changed since the preview. This import is now refused.',
   'import.outdated':
-    'Nothing was imported, because the API has changed since the preview. These are the differences now. Review them, then import again.',
+    'Nothing was imported, because something has changed since the preview. These are the differences now. Review them, then import again.',
   'import.preview': 'Show the differences',
   'import.confirm': 'Import',
   'import.created': 'This API is new. Operations: {count} (closed: {closed}, public: {public})',
@@ -860,7 +864,7 @@ export const en = {
   'cluster.download': 'Download a backup',
   'cluster.restore': 'Restore a backup',
   'cluster.restore_help':
-    'This sets the whole cluster back to the backup, with the listed changes. All sessions and tokens end, so everybody must sign in again. API keys go on. To get just one deleted record back, use the bin instead.',
+    'This sets the whole cluster back to the backup, with the listed changes. Accounts that users create or change until then go back too. All sessions and tokens end, so everybody must sign in again. API keys go on. To get just one deleted record back, use the bin instead.',
   'cluster.came': 'Download: {size} so far.',
   'cluster.saved': 'Downloaded: {size}.',
   'cluster.sent': 'Restore: {size} of {whole} uploaded. Keep this window open until the upload is complete.',
