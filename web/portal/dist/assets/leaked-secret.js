@@ -1,1 +1,1 @@
-import{fn as e,j as t,qr as n}from"./index.js";var r=n(),i=n=>{let i=e();return r.jsx(t,{plain:!0,label:i(`secret.end_leaked`),text:i(`secret.end_leaked_help`),...n})};export{i as t};
+import{M as e,Xr as t,hn as n}from"./index.js";var r=t(),i=t=>{let i=n();return r.jsx(e,{plain:!0,label:i(`secret.end_leaked`),text:i(`secret.end_leaked_help`),...t})};export{i as t};

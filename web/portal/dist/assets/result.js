@@ -1,1 +1,1 @@
-import{gi as e,wi as t}from"./index.js";var n=t(e(),1),r=(e,...t)=>{let r=n.useEffectEvent(()=>e.reset()),i=JSON.stringify(t);n.useEffect(()=>()=>r(),[i])};export{r as t};
+import{Di as e,yi as t}from"./index.js";var n=e(t(),1),r=(e,...t)=>{let r=n.useEffectEvent(()=>e.reset()),i=JSON.stringify(t);n.useEffect(()=>()=>r(),[i])};export{r as t};

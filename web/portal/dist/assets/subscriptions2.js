@@ -1,1 +1,1 @@
-import{t}from"./decisions.js";import{dt as e,fn as n,qr as r}from"./index.js";var i=r(),a=()=>{let r=n();return i.jsx(e,{title:r(`subs.title`),intro:r(`subs.intro`),children:i.jsx(t,{})})};export{a as default};
+import{t}from"./decisions.js";import{Xr as e,hn as n,mt as r}from"./index.js";var i=e(),a=()=>{let e=n();return i.jsx(r,{title:e(`subs.title`),intro:e(`subs.intro`),children:i.jsx(t,{})})};export{a as default};

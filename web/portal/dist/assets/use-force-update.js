@@ -1,1 +1,1 @@
-import{gi as e,wi as t}from"./index.js";var n=t(e(),1),r=e=>(e+1)%1e6;function i(){let[,e]=n.useReducer(r,0);return e}export{i as t};
+import{Di as e,yi as t}from"./index.js";var n=e(t(),1),r=e=>(e+1)%1e6;function i(){let[,e]=n.useReducer(r,0);return e}export{i as t};

@@ -1,1 +1,0 @@
-var e=e=>new Date(e*1e3-new Date(e*1e3).getTimezoneOffset()*6e4).toISOString().slice(0,16),t=e=>Math.floor(new Date(e).getTime()/1e3)||0;export{t as n,e as t};
