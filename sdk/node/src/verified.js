@@ -4,6 +4,7 @@ import { hash } from 'node:crypto'
 const HASHES = 50_000
 const BUSY_TOKENS = 2000
 const MAX_BUSY_BYTES = 2048
+const MAX_BUSY_VALUES = 100 // an empty object has two bytes, but takes 60
 
 /**
  * A map that forgets. When the newer of its two halves is full, the older one goes, and with it all that nobody has used since.
@@ -55,7 +56,7 @@ export class VerifiedTokens {
     const digest = hash('sha256', terms + token, 'base64')
     const known = this.#hashes.get(digest) && readUnverified(token)
     if (known && isLive(known)) {
-      if (token.length <= MAX_BUSY_BYTES) this.#busy.set(token, { terms, verified: copy(known) })
+      if (isSmall(token, known)) this.#busy.set(token, { terms, verified: copy(known) })
       return known
     }
 
@@ -64,6 +65,9 @@ export class VerifiedTokens {
     return verified
   }
 }
+
+/** @param {string} token @param {VerifiedToken} verified */
+const isSmall = (token, verified) => token.length <= MAX_BUSY_BYTES && JSON.stringify(verified).split(/[[{,]/).length <= MAX_BUSY_VALUES
 
 const isLive = (/** @type {VerifiedToken} */ { payload }) => Date.now() / 1000 < payload.exp
 

@@ -89,17 +89,21 @@ test('a flood of tokens pushes out only those that are not in use', async () => 
   assert.deepEqual(verified.filter((name) => typeof name === 'string'), ['idle', 'busy', 'idle'])
 })
 
-test('a flood of tokens that each come twice stays within the stated memory', async () => {
-  setFlagsFromString('--expose-gc')
-  const measure = () => (runInNewContext('gc')(), process.memoryUsage().heapUsed)
-  const tokens = new VerifiedTokens()
-  const before = measure()
-  for (let i = 0; i < 100_000; i++) {
-    const payload = { ...signed.payload, jti: String(i), groups: Array.from({ length: i < 96_000 ? 0 : 70 }, (_, n) => `group-${i}-${n}`) }
-    const given = encode({ ...signed, payload })
-    await tokens.verifyOnce(given, '[]', async () => signed)
-    await tokens.verifyOnce(given, '[]', assert.fail)
-  }
-  assert.ok(measure() - before < 40e6)
-  assert.ok(tokens)
-})
+for (const [name, makeList] of Object.entries({
+  groups: (i) => Array.from({ length: 70 }, (_, n) => `group-${i}-${n}`),
+  'empty objects': () => Array.from({ length: 400 }, () => ({})),
+})) {
+  test(`a flood of tokens with many ${name} that each come twice stays within the stated memory`, async () => {
+    setFlagsFromString('--expose-gc')
+    const measure = () => (runInNewContext('gc')(), process.memoryUsage().heapUsed)
+    const tokens = new VerifiedTokens()
+    const before = measure()
+    for (let i = 0; i < 7999; i++) {
+      const given = encode({ ...signed, payload: { ...signed.payload, jti: String(i), list: makeList(i) } })
+      await tokens.verifyOnce(given, '[]', async () => signed)
+      await tokens.verifyOnce(given, '[]', assert.fail)
+    }
+    assert.ok(measure() - before < 30e6)
+    assert.ok(tokens, 'in use until here')
+  })
+}

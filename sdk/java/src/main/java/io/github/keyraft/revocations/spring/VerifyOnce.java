@@ -13,6 +13,8 @@ import com.nimbusds.jwt.proc.DefaultJWTProcessor;
 import com.nimbusds.jwt.proc.JWTProcessor;
 import java.text.ParseException;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.springframework.beans.factory.BeanFactoryUtils;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.security.oauth2.server.resource.autoconfigure.reactive.JwkSetUriReactiveJwtDecoderBuilderCustomizer;
 import org.springframework.core.convert.converter.Converter;
@@ -42,16 +44,23 @@ final class VerifyOnce implements JWTProcessor<SecurityContext> {
             Fields.<Supplier<JwtDecoder>>replace(decoder, "delegate", supplier -> SingletonSupplier.of(() -> teach(supplier.get())));
         } else if (decoder instanceof NimbusJwtDecoder) {
             Fields.<JWTProcessor<SecurityContext>>replace(decoder, "jwtProcessor",
-                    processor -> processor instanceof DefaultJWTProcessor<SecurityContext> plain ? new VerifyOnce(plain) : processor);
+                    processor -> processor instanceof DefaultJWTProcessor<SecurityContext> nimbus && isPlain(nimbus)
+                            ? new VerifyOnce(nimbus) : processor);
         }
         return decoder;
+    }
+
+    /** An application's subclass or key selector may refuse a token later, such as that of a tenant which it has removed. */
+    private static boolean isPlain(DefaultJWTProcessor<SecurityContext> nimbus) {
+        return nimbus.getJWTClaimsSetAwareJWSKeySelector() == null && Stream.of(nimbus, nimbus.getJWSKeySelector())
+                .allMatch(part -> part != null && part.getClass().getName().startsWith("com.nimbusds."));
     }
 
     /** Reports whether Spring Boot has built this bean, and nobody has customized it. A reactive decoder hides what it checks. */
     static boolean isBootsOwn(ConfigurableListableBeanFactory beans, String name) {
         String factory = beans.containsBeanDefinition(name) ? beans.getBeanDefinition(name).getFactoryBeanName() : null;
         return factory != null && factory.startsWith("org.springframework.boot.")
-                && beans.getBeanNamesForType(JwkSetUriReactiveJwtDecoderBuilderCustomizer.class).length == 0;
+                && BeanFactoryUtils.beanNamesForTypeIncludingAncestors(beans, JwkSetUriReactiveJwtDecoderBuilderCustomizer.class).length == 0;
     }
 
     /** A class of its own, because a servlet application may lack Reactor. */

@@ -9,6 +9,7 @@ import com.nimbusds.jose.JOSEException;
 import com.nimbusds.jose.JWSAlgorithm;
 import com.nimbusds.jose.jwk.Curve;
 import com.nimbusds.jose.jwk.JWK;
+import com.nimbusds.jose.jwk.KeyConverter;
 import com.nimbusds.jose.jwk.gen.ECKeyGenerator;
 import com.nimbusds.jwt.JWT;
 import com.nimbusds.jwt.JWTClaimsSet;
@@ -149,6 +150,16 @@ class VerifyOnceTest {
     void asksNimbusAboutTheClaimsOfAKnownToken() {
         prepare(false).apply(token);
         assertEquals(2, claimChecks.get());
+    }
+
+    @Test
+    void asksTheApplicationsOwnKeySelectorAtEachCall() {
+        var own = VerifyOnce.teach(NimbusJwtDecoder.withJwkSource((_, _) -> List.of())
+                .jwtProcessorCustomizer(nimbus -> nimbus.setJWSKeySelector((_, _) -> KeyConverter.toJavaKeys(getKeys()))).build());
+        ((NimbusJwtDecoder) own).setJwtValidator(times);
+        own.decode(token);
+        own.decode(token);
+        assertEquals(2, keyRequests.get());
     }
 
     @Test
