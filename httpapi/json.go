@@ -3,11 +3,10 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
+	jsonv1 "encoding/json"
 	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"math"
 	"reflect"
@@ -15,10 +14,23 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/strictjson"
 )
+
+const (
+	maxJSONDepth   = 32
+	maxJSONMembers = 4096      // fields in all objects together
+	maxJSONInteger = 1<<53 - 1 // RFC 7493 §2.2
+)
+
+// bodyOptions read values as encoding/json does, which writes our answers: null, for example, leaves a preset value alone.
+// They allow repeated names only because findBodyFault has refused those.
+var bodyOptions = json.JoinOptions(jsonv1.DefaultOptionsV1(),
+	json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(false), jsonv1.ReportErrorsWithLegacySemantics(false))
 
 // DecodeJSON strictly decodes the request body into the given pointer (RFC 8259, RFC 7493). The body must be
 // one non-null value in valid UTF-8, without a byte order mark or lone surrogates. Field names must match the
@@ -39,215 +51,114 @@ func DecodeJSON(c *fasthttp.RequestCtx, into any) error {
 }
 
 func decodeJSON(body []byte, into any, maxMembers int) error {
-	if len(bytes.TrimLeft(body, " \t\r\n")) == 0 {
+	switch string(bytes.Trim(body, " \t\r\n")) {
+	case "":
 		return badJSON("", "the body is empty; send a JSON document")
-	}
-	if err := checkJSON(body, reflect.TypeOf(into), maxMembers); err != nil {
-		return err
-	}
-	if string(bytes.Trim(body, " \t\r\n")) == "null" {
+	case "null":
 		return badJSON("", "null is not allowed here; %s", describeExpectedType(reflect.TypeOf(into).Elem()))
 	}
-	err := json.Unmarshal(body, into)
-	var kind *json.UnmarshalTypeError
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &kind):
-		field := jsonFieldPath(reflect.TypeOf(into), kind.Field)
-		if field == "" { // a custom UnmarshalJSON does not know where it is
-			field = jsonFieldPath(reflect.TypeOf(into), findRefused(body, "", reflect.TypeOf(into)))
-		}
-		jsonType, _, _ := strings.Cut(kind.Value, " ") // "number 1e400" quotes what was sent
-		return badJSON(field, "the value has the type %s; %s", jsonType, describeExpectedType(kind.Type))
-	default: // from a custom UnmarshalJSON, whose message may quote the value
-		if p, ok := errors.AsType[*problem](err); ok {
-			return p
-		}
-		return badJSON(findRefused(body, "", reflect.TypeOf(into)), "a value has the wrong format for its field")
-	}
-}
 
-// findRefused returns the path of the innermost value in data that its part of the type t does not accept. It is
-// needed because encoding/json does not say where a custom decoder failed. path is that of data itself.
-func findRefused(data []byte, path string, t reflect.Type) string {
-	refuses := func(part reflect.Type, value []byte) bool {
-		return part != nil && json.Unmarshal(value, reflect.New(part).Interface()) != nil
-	}
-	var members map[string]json.RawMessage
-	var elements []json.RawMessage
-	if json.Unmarshal(data, &members) != nil && json.Unmarshal(data, &elements) != nil {
-		return path
-	}
-	fields := fieldsOf(t)
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if part := cmp.Or(fields[name], elementOf(t, reflect.Map)); refuses(part, members[name]) {
-			return findRefused(members[name], strings.TrimPrefix(path+"."+name, "."), part)
-		}
-	}
-	for i, element := range elements {
-		if part := elementOf(t, reflect.Slice, reflect.Array); refuses(part, element) {
-			return findRefused(element, fmt.Sprintf("%s[%d]", path, i), part)
-		}
-	}
-	return path
-}
-
-// Limits on a JSON document.
-const (
-	maxJSONDepth   = 32
-	maxJSONMembers = 4096      // fields in all objects together
-	maxJSONName    = 128       // bytes in a field name
-	maxJSONInteger = 1<<53 - 1 // RFC 7493 §2.2
-)
-
-// checkJSON checks body before it is decoded into the type t. Package jsontext checks the syntax; the limits
-// and the rules for field names are ours.
-func checkJSON(body []byte, t reflect.Type, maxMembers int) error {
-	if !utf8.Valid(body) {
-		return badJSON("", "the body is not valid UTF-8")
-	}
-	if bytes.HasPrefix(body, []byte("\xef\xbb\xbf")) {
-		return badJSON("", "the body starts with a byte order mark; leave it out")
-	}
-	// checkMembers finds duplicates itself, because it also refuses those in another letter case.
-	c := jsonChecker{Decoder: jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true)), body: body, members: maxMembers}
-	if err := c.checkValue(make([]byte, 0, maxJSONDepth*(maxJSONName+1)), t); err != nil {
-		return err
-	}
-	if _, err := c.ReadToken(); !errors.Is(err, io.EOF) {
-		return badJSON("", "something follows the JSON document")
-	}
-	return nil
-}
-
-// jsonChecker reads the tokens of a document. Its methods take the path of the current value, for errors. All
-// paths share one buffer, so that a long path is not copied for each element below it.
-type jsonChecker struct {
-	*jsontext.Decoder
-	body    []byte
-	members int // how many more are allowed
-}
-
-// next returns the next token. It rewords the decoder's errors, which quote the body.
-func (c *jsonChecker) next(path []byte) (jsontext.Token, error) {
-	token, err := c.ReadToken()
-	if err == nil {
-		if token.Kind() == '"' && strings.ContainsRune(token.String(), 0) {
-			return token, badJSON(string(path), "a string holds a NUL")
-		}
-		return token, nil
+	if fault := findBodyFault(body, maxMembers); fault != nil {
+		return badJSON(fault.Path, "%s", oauth.Fixed(fault.Reason))
 	}
 
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		switch reason := syntax.Err.Error(); { // jsontext exports no values for these
-		case strings.Contains(reason, "surrogate pair"):
-			return token, badJSON(string(path), "a string holds half of a surrogate pair")
-		case strings.Contains(reason, "control character"):
-			return token, badJSON(string(path), "a control character in a string must be escaped")
-		}
+	err := json.Unmarshal(body, into, bodyOptions)
+	if mismatch, ok := errors.AsType[*json.SemanticError](err); ok {
+		return explainMismatch(mismatch, reflect.TypeOf(into))
 	}
-	return token, badJSON(string(path), malformedJSON)
-}
-
-const malformedJSON = "the body is not well-formed JSON"
-
-func (c *jsonChecker) checkValue(path []byte, t reflect.Type) error {
-	token, err := c.next(path)
-	if err != nil {
-		return err
-	}
-	if c.StackDepth() > maxJSONDepth {
-		return badJSON(string(path), "the body is nested too deeply")
-	}
-	switch token.Kind() {
-	case '{':
-		return c.checkMembers(path, t)
-	case '[':
-		return c.checkElements(path, elementOf(t, reflect.Slice, reflect.Array))
-	case '0':
-		return c.checkNumber(path, token.String())
-	default:
-		return nil
-	}
-}
-
-// checkMembers reads the rest of an object. It refuses repeated names, and names that the type t lacks.
-func (c *jsonChecker) checkMembers(path []byte, t reflect.Type) error {
-	fields, seen := fieldsOf(t), map[string]bool{}
-	for {
-		token, err := c.next(path)
-		if err != nil || token.Kind() == '}' {
-			return err
-		}
-
-		name := token.String()
-		field, folded := path, strings.ToLower(name)
-		if len(path) > 0 {
-			field = append(field, '.')
-		}
-		field = append(field, name...)
-		fieldType, ok := fields[name]
-		if fields == nil {
-			fieldType, ok = elementOf(t, reflect.Map), true
-		}
-
-		c.members--
-		switch {
-		case c.members < 0:
-			return badJSON(string(field), "the body has too many fields")
-		case len(name) > maxJSONName:
-			return badJSON(string(path), "a field name is too long") // do not echo the long name in the response
-		case seen[folded]:
-			return badJSON(string(field), "the field appears twice")
-		case !ok:
-			return badJSON(string(field), "unknown field; field names are case-sensitive")
-		}
-
-		seen[folded] = true
-		if err := c.checkValue(field, fieldType); err != nil {
-			return err
-		}
-	}
-}
-
-// checkElements reads the rest of an array whose elements have the type t.
-func (c *jsonChecker) checkElements(path []byte, t reflect.Type) error {
-	for i := 0; c.PeekKind() != ']'; i++ {
-		if err := c.checkValue(fmt.Appendf(path, "[%d]", i), t); err != nil {
-			return err
-		}
-	}
-	_, err := c.next(path)
 	return err
 }
 
-func (c *jsonChecker) checkNumber(path []byte, text string) error {
-	if rest := c.body[c.InputOffset():]; len(rest) > 0 && isDigit(rest[0]) {
-		return badJSON(string(path), malformedJSON) // a leading zero, which the decoder would blame on the next field
+// findBodyFault adds the rules for which the library has no option.
+func findBodyFault(body []byte, maxMembers int) *strictjson.Fault {
+	mayHoldNUL, hasCapitals := bytes.Contains(body, []byte(`\u0000`)), false
+	fault := strictjson.FindFault(body, maxJSONDepth, func(d *jsontext.Decoder, token jsontext.Token) string {
+		switch {
+		case token.Kind() == '0':
+			return judgeNumber(token.String())
+		case mayHoldNUL && strings.ContainsRune(token.String(), 0):
+			return "a string holds a NUL"
+		case !isName(d):
+			return ""
+		}
+		name := token.String()
+		hasCapitals = hasCapitals || name != strings.ToLower(name)
+		if len(name) > strictjson.MaxName {
+			return "a field name is too long"
+		}
+		if maxMembers--; maxMembers < 0 {
+			return "the body has too many fields"
+		}
+		return ""
+	})
+	if fault != nil || !hasCapitals {
+		return fault
 	}
-	n, err := strconv.ParseFloat(text, 64)
-	if !strings.ContainsAny(text, ".eE") && math.Abs(n) > maxJSONInteger {
-		return badJSON(string(path), "the number is too large to be exact; send it as a string or a smaller one")
-	}
-	if err != nil {
-		return badJSON(string(path), "the number is too large")
-	}
-	return nil
+
+	// The library compares names exactly, but other readers of a map or a raw value may ignore case.
+	var seen [maxJSONDepth + 1]map[string]bool // in the open object of each depth
+	return strictjson.FindFault(body, maxJSONDepth, func(d *jsontext.Decoder, token jsontext.Token) string {
+		if depth := d.StackDepth(); token.Kind() == '{' {
+			seen[depth] = map[string]bool{}
+		} else if isName(d) {
+			name := strings.ToLower(token.String())
+			if seen[depth][name] {
+				return strictjson.Repeated
+			}
+			seen[depth][name] = true
+		}
+		return ""
+	}, jsontext.AllowDuplicateNames(true))
 }
 
-// jsonFieldPath removes the indexes and map keys from a path into a value of type t.
-func jsonFieldPath(t reflect.Type, path string) string {
-	var names []string
-	for name := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == '.' || r == '[' }) {
-		if field := fieldsOf(t)[name]; field != nil {
-			names = append(names, name)
-			t = field
-		} else {
-			t = elementOf(t, reflect.Slice, reflect.Array, reflect.Map)
+// isName reports whether d has just read the name of a member.
+func isName(d *jsontext.Decoder) bool {
+	container, tokens := d.StackIndex(d.StackDepth())
+	return container == '{' && tokens%2 == 1
+}
+
+func judgeNumber(text string) string {
+	switch n, err := strconv.ParseFloat(text, 64); {
+	case math.Abs(n) > maxJSONInteger && !strings.ContainsAny(text, ".eE"):
+		return "the number is too large to be exact; send it as a string or a smaller one"
+	case err != nil:
+		return "the number is too large"
+	}
+	return ""
+}
+
+// explainMismatch rewords the error of decoding into the type t, because the library and custom decoders quote the value.
+func explainMismatch(e *json.SemanticError, t reflect.Type) error {
+	const wrongType = "the value has the type %s; %s"
+	path, field := locateMember(t, e.JSONPointer)
+
+	if inner, ok := errors.AsType[*jsonv1.UnmarshalTypeError](e.Err); ok { // of a custom decoder
+		sent, _, _ := strings.Cut(inner.Value, " ")
+		return badJSON(field, wrongType, sent, describeExpectedType(inner.Type))
+	}
+	switch {
+	case errors.Is(e.Err, json.ErrUnknownName):
+		return badJSON(path, "unknown field; field names are case-sensitive")
+	case e.Err == nil || errors.Is(e.Err, strconv.ErrSyntax) || errors.Is(e.Err, strconv.ErrRange):
+		sent := map[jsontext.Kind]string{'{': "object", '[': "array", 't': "bool", 'f': "bool"}[e.JSONKind]
+		return badJSON(field, wrongType, cmp.Or(sent, e.JSONKind.String()), describeExpectedType(e.GoType))
+	}
+	return badJSON(path, "a value has the wrong format for its field")
+}
+
+// locateMember writes a place in a value of the type t as a path such as rules[1].labels.eu, and without its indexes and map keys.
+func locateMember(t reflect.Type, at jsontext.Pointer) (path, field string) {
+	for step := range at.Tokens() {
+		switch t = derefType(t); {
+		case t != nil && (t.Kind() == reflect.Slice || t.Kind() == reflect.Array):
+			path, t = path+"["+step+"]", t.Elem()
+		case t != nil && t.Kind() == reflect.Map:
+			path, t = path+"."+step, t.Elem()
+		default:
+			path, field, t = path+"."+step, field+"."+step, fieldsOf(t)[step]
 		}
 	}
-	return strings.Join(names, ".")
+	return strings.TrimPrefix(path, "."), strings.TrimPrefix(field, ".")
 }
 
 func badJSON(field, format string, args ...any) error {
@@ -274,60 +185,36 @@ func describeExpectedType(t reflect.Type) string {
 	}
 }
 
+// MemberNames returns the names of the JSON members that the struct v, or the struct that v points to, has.
+func MemberNames(v any) []string {
+	return slices.Sorted(maps.Keys(fieldsOf(derefType(reflect.TypeOf(v)))))
+}
+
 // knownFields holds the results of fieldsOf by type. Working them out would take a tenth of a client's update.
 var knownFields sync.Map
 
-// fieldsOf maps the JSON field names of the struct type t to their Go types. It returns nil, which allows any
-// field, if t is not a struct or implements json.Unmarshaler. The caller must not change the result.
+// fieldsOf maps the JSON names of a struct's fields to their types, or returns nil for any other t. The caller must not change the result.
 func fieldsOf(t reflect.Type) map[string]reflect.Type {
-	known, ok := knownFields.Load(t)
-	if !ok {
-		known, _ = knownFields.LoadOrStore(t, readFields(t))
+	known, _ := knownFields.Load(t)
+	fields, ok := known.(map[string]reflect.Type)
+	if ok || t == nil || t.Kind() != reflect.Struct {
+		return fields
 	}
-	fields, _ := known.(map[string]reflect.Type)
-	return fields
-}
 
-func readFields(t reflect.Type) map[string]reflect.Type {
-	if t = derefType(t); t == nil || t.Kind() != reflect.Struct {
-		return nil
-	}
-	fields := make(map[string]reflect.Type, t.NumField())
+	fields = map[string]reflect.Type{}
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		inlined := f.Anonymous && name == ""
-		if name == "-" || inlined || !f.IsExported() {
-			continue
+		if isInlined := f.Anonymous && name == ""; f.IsExported() && name != "-" && !isInlined {
+			fields[cmp.Or(name, f.Name)] = f.Type
 		}
-		name = cmp.Or(name, f.Name)
-		fields[name] = f.Type
 	}
+	knownFields.Store(t, fields)
 	return fields
 }
 
-// MemberNames returns the names of the JSON members that the struct v, or the struct that v points to, has.
-func MemberNames(v any) []string { return slices.Sorted(maps.Keys(fieldsOf(reflect.TypeOf(v)))) }
-
-// derefType returns t with all pointers removed, or nil if the type implements json.Unmarshaler.
 func derefType(t reflect.Type) reflect.Type {
-	unmarshaler := reflect.TypeFor[json.Unmarshaler]()
-	for t != nil {
-		if t.Implements(unmarshaler) || reflect.PointerTo(t).Implements(unmarshaler) {
-			return nil
-		}
-		if t.Kind() != reflect.Pointer {
-			return t
-		}
+	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	return nil
-}
-
-// elementOf returns the element type of t if t has one of the given kinds, or nil otherwise. JSON validation
-// accepts any value for a nil type.
-func elementOf(t reflect.Type, kinds ...reflect.Kind) reflect.Type {
-	if t = derefType(t); t == nil || !slices.Contains(kinds, t.Kind()) {
-		return nil
-	}
-	return t.Elem()
+	return t
 }

@@ -72,6 +72,12 @@ func TestDecodeJSON(t *testing.T) {
 		{name: "a string for a number", body: `{"life":"1"}`, field: "life", detail: "whole number"},
 		{name: "a fraction for a whole number", body: `{"life":1.5}`, field: "life", detail: "whole number"},
 		{name: "a number in a list of strings", body: `{"scopes":[1]}`, field: "scopes", detail: "string"},
+		{name: "a boolean deep inside", body: `{"inner":[{},{"kind":true}]}`, field: "inner.kind", detail: "type bool; a string is expected"},
+		{name: "a number in a map of strings", body: `{"text":{"a":1}}`, field: "text", detail: "type number; a string is expected"},
+		{name: "an unknown member under a key of digits", body: `{"labels":{"7":{"x":1}}}`, field: "labels.7.x", detail: "unknown field"},
+		{name: "a name with a dash for an underscore", body: `{"client-name":"a"}`, field: "client-name", detail: "unknown field"},
+		{name: "a NUL in a name", body: `{"any":{"a\u0000":1}}`, field: "any", detail: "NUL"},
+		{name: "one name in two objects", body: `{"any":{"a":{"b":1},"b":{"B":1}},"inner":[{"kind":"a"},{"kind":"b"}]}`},
 		{name: "null for the document", body: " null\n", detail: "object"},
 		{name: "an array for the document", body: `[]`, detail: "object"},
 		{name: "depth 100 000", body: `{"any":` + strings.Repeat(`{"a":`, 100_000), field: "any.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a.a", detail: "deep"},
@@ -104,6 +110,13 @@ func TestDecodeJSON(t *testing.T) {
 			assert.Contains(t, p.detail, tt.detail)
 		})
 	}
+}
+
+func TestNullLeavesAPresetValueAndClearsAList(t *testing.T) {
+	t.Parallel()
+	into := document{Name: "preset", Life: 5, Scopes: []string{"a"}}
+	require.NoError(t, decodeJSON([]byte(`{"client_name":null,"life":null,"scopes":null,"raw":null}`), &into, maxJSONMembers))
+	assert.Equal(t, document{Name: "preset", Life: 5, Raw: json.RawMessage("null")}, into)
 }
 
 func manyJSONFields(n int) string {

@@ -3,10 +3,11 @@ package identity
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
-	"io"
 	"slices"
-	"unicode/utf8"
+
+	"github.com/keyraft/keyraft/internal/strictjson"
 )
 
 // Limits for the "claims" request parameter.
@@ -36,7 +37,7 @@ func ParseClaimsRequest(text []byte) (*ClaimsRequest, error) {
 	if len(text) == 0 {
 		return r, nil
 	}
-	if len(text) > MaxClaimsRequest || !utf8.Valid(text) || !strictJSON(text) {
+	if len(text) > MaxClaimsRequest || !StrictJSON(text, maxClaimsDepth) {
 		return nil, errClaims
 	}
 	var answers map[string]json.RawMessage // a map, because struct decoding ignores case
@@ -119,49 +120,14 @@ func sameJSON(a, b []byte) bool {
 	return json.Compact(&x, a) == nil && json.Compact(&y, b) == nil && bytes.Equal(x.Bytes(), y.Bytes())
 }
 
-// strictJSON reports whether text is one JSON value with unique keys and limited nesting depth.
-func strictJSON(text []byte) bool { return StrictJSON(text, maxClaimsDepth) }
-
 // StrictJSON reports whether text is a single UTF-8 JSON value nested at most depth levels. Each object must
 // have unique keys, and may have about 100 keys at most.
 func StrictJSON(text []byte, depth int) bool {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.UseNumber()
-	if !utf8.Valid(text) || !strictValue(d, depth) {
-		return false
-	}
-	_, err := d.Token()
-	return errors.Is(err, io.EOF)
-}
-
-func strictValue(d *json.Decoder, depth int) bool {
-	token, err := d.Token()
-	if err != nil {
-		return false
-	}
-	open, nested := token.(json.Delim)
-	if !nested {
-		return true
-	}
-	if depth == 0 {
-		return false
-	}
-
-	var names []string
-	for d.More() {
-		if open == '{' {
-			name, err := d.Token()
-			text, ok := name.(string)
-			if err != nil || !ok || slices.Contains(names, text) || len(names) > maxRequestedClaims {
-				return false
-			}
-			names = append(names, text)
+	limitKeys := func(d *jsontext.Decoder, _ jsontext.Token) string {
+		if container, tokens := d.StackIndex(d.StackDepth()); container == '{' && tokens > 2*(maxRequestedClaims+1) {
+			return "an object has too many keys"
 		}
-		if !strictValue(d, depth-1) {
-			return false
-		}
+		return ""
 	}
-
-	_, err = d.Token() // the closing bracket
-	return err == nil
+	return strictjson.FindFault(text, depth, limitKeys, jsontext.AllowInvalidUTF8(true)) == nil // the option admits lone surrogates
 }
