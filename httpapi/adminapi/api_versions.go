@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 func (a *api) apiVersionEndpoint() endpoint {
@@ -114,11 +115,7 @@ func planNextVersion(v *state.View, earlier *state.API, sent access.Document) (a
 	// An address that cannot follow is dropped, since the catalogue would send its callers to the earlier version.
 	body.Address = moveAddress(body.Address, earlier.ExpandedContext(), body.expandedContext())
 
-	copied, err := json.Marshal(body)
-	if err != nil {
-		return nil, err
-	}
-	merged, err := mergePatch(copied, sent)
+	merged, err := mergepatch.ApplyToJSON(body, sent)
 	if err != nil {
 		return nil, err
 	}

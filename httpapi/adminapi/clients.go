@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/mergepatch"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -226,11 +227,7 @@ func (r *request) patchedClient(old *clients.Registration, patch map[string]json
 // decodePatched applies a JSON merge patch to old and strictly decodes the result, storing it in "into". As a
 // side effect, it replaces the request body with the patched JSON.
 func (r *request) decodePatched(old any, patch map[string]json.RawMessage, into any) error {
-	before, err := json.Marshal(old)
-	if err != nil {
-		return err
-	}
-	after, err := mergePatch(before, patch)
+	after, err := mergepatch.ApplyToJSON(old, patch)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/mergepatch"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -325,11 +326,7 @@ func (g *collection[T]) handlePut(a *api, r *request) error { return g.changeRow
 // handlePatch applies a JSON merge patch (RFC 7396) to the row named in the path.
 func (g *collection[T]) handlePatch(a *api, r *request) error {
 	return g.changeRow(a, r, func(line row[T], members map[string]json.RawMessage) (map[string]json.RawMessage, error) {
-		before, err := json.Marshal(line.Body)
-		if err != nil {
-			return nil, err
-		}
-		after, err := mergePatch(before, members)
+		after, err := mergepatch.ApplyToJSON(line.Body, members)
 		if err != nil {
 			return nil, err
 		}

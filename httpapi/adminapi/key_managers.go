@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/mergepatch"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/check"
 	"github.com/keyraft/keyraft/keymanagers/signals"
@@ -206,29 +207,18 @@ func (a *api) discoverKeyManager(r *request) error {
 		return err
 	}
 
-	body, err := json.Marshal(a.keyManagerBodyOf(found.KeyManager))
+	body, err := mergepatch.ApplyToJSON(a.keyManagerBodyOf(found.KeyManager), typed)
 	if err != nil {
-		return err
-	}
-	if body, err = mergePatch(body, typed); err != nil {
 		return err
 	}
 	keys := map[string]json.RawMessage{"client_key": json.RawMessage("null")}
 	if typed["connection"] != nil {
 		keys["connection"] = json.RawMessage(`{"private_key":null}`)
 	}
-	if body, err = mergePatch(body, keys); err != nil { // no response shows a private key
-		return err
-	}
 
-	out := map[string]json.RawMessage{}
-	if err := json.Unmarshal(body, &out); err != nil {
-		return err
-	}
-	out["recognised"] = access.QuoteJSON(found.Recognised)
-	if out["warnings"], err = json.Marshal(access.NonNil(append(found.Warnings, r.warnings...))); err != nil {
-		return err
-	}
+	out := mergepatch.Apply(body, keys) // no response shows a private key
+	out["recognised"] = found.Recognised
+	out["warnings"] = access.NonNil(append(found.Warnings, r.warnings...))
 	return r.writeJSON(fasthttp.StatusOK, out)
 }
 

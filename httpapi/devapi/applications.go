@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/mergepatch"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -333,25 +333,7 @@ func (a *api) patchApplication(r *request) error {
 	}
 
 	return a.changeApplication(r, func(app *state.Application) (*application, error) {
-		members := map[string]json.RawMessage{}
-		before, err := json.Marshal(r.applicationLineOf(app).application)
-		if err != nil {
-			return nil, err
-		}
-		if err := json.Unmarshal(before, &members); err != nil {
-			return nil, err
-		}
-
-		current := members["attributes"]
-		maps.Copy(members, sent) // sent must not change, because a retry uses it again
-		if attributes, ok := sent["attributes"]; ok {
-			if members["attributes"], err = mergeAttributes(current, attributes); err != nil {
-				return nil, err
-			}
-		}
-		maps.DeleteFunc(members, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" })
-
-		after, err := json.Marshal(members)
+		after, err := mergepatch.ApplyToJSON(r.applicationLineOf(app).application, sent)
 		if err != nil {
 			return nil, err
 		}
@@ -359,29 +341,6 @@ func (a *api) patchApplication(r *request) error {
 		in := new(application)
 		return in, httpapi.DecodeJSON(r.RequestCtx, in)
 	})
-}
-
-// mergeAttributes applies the JSON merge patch `with` to old, a JSON object of strings. If `with` is not an
-// object of strings and nulls, it is returned unchanged, and the caller must validate it.
-func mergeAttributes(old, with json.RawMessage) (json.RawMessage, error) {
-	changes := map[string]*string{}
-	if json.Unmarshal(with, &changes) != nil || changes == nil {
-		return with, nil
-	}
-	current := map[string]string{}
-	if len(old) > 0 {
-		if err := json.Unmarshal(old, &current); err != nil {
-			return nil, err
-		}
-	}
-	for name, value := range changes {
-		if value == nil {
-			delete(current, name)
-		} else {
-			current[name] = *value
-		}
-	}
-	return json.Marshal(current)
 }
 
 // changeApplication updates the application named in the path; the callback computes the new values from the

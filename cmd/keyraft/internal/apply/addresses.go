@@ -3,6 +3,8 @@ package apply
 import (
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // Some members stay if a file leaves them out, and a tenant's administrator may set them. The checks in this file keep an
@@ -35,7 +37,7 @@ func (p *Plan) listUnnamedMembers(s *Step, live *stored) []string {
 	if s.kind.name == kindKeyManager && s.doc.spec["client_certificate"] != nil { // Keyraft shows it when it fetches the keys
 		paths = append(paths, "certificates.value", "endpoints.jwks")
 	}
-	after := mergePatch(live.members, s.doc.spec)
+	after := mergepatch.Apply(live.members, s.doc.spec)
 	isAsPlanned := func(path string) bool { return valueAt(live.members, path) == valueAt(s.live.members, path) }
 	return slices.DeleteFunc(paths, func(path string) bool {
 		return isEmpty(valueAt(after, path)) || valueAt(s.doc.spec, path) != nil || s.isDiscovered(path) && isAsPlanned(path)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // A plug-in may read an address from any text, so each text of its connection counts as one.
@@ -33,7 +35,7 @@ func TestPluginSecretGoesOnlyToNamedTexts(t *testing.T) {
 		require.NoError(t, err, c.name)
 		s := plan.Steps[0]
 		assert.Len(t, s.send, 1, c.name)
-		after := mergePatch(s.live.members, s.buildPatch(s.Changes, nil))
+		after := mergepatch.Apply(s.live.members, s.buildPatch(s.Changes, nil))
 		assert.NotContains(t, formatValue(after), "thief", c.name)
 
 		s.doc.spec["connection"] = object{} // as if the texts had appeared after the plan

@@ -217,25 +217,6 @@ func buildBody(v any, send []*secretRef, isPatch bool) any {
 	return v
 }
 
-// mergePatch returns base with the JSON merge patch applied (RFC 7396).
-func mergePatch(base, patch object) object {
-	merged := object{}
-	maps.Copy(merged, base)
-	for name, value := range patch {
-		inner, isObject := value.(object)
-		switch {
-		case value == nil:
-			delete(merged, name)
-		case isObject:
-			before, _ := merged[name].(object)
-			merged[name] = mergePatch(before, inner)
-		default:
-			merged[name] = value
-		}
-	}
-	return merged
-}
-
 // decodeJSON decodes a response and keeps its numbers exact.
 func decodeJSON(data []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(data))

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // A Keep document for a subscription to a new version is an item of that version's left_out.
@@ -90,7 +92,7 @@ func (e *Export) keepCopiesOut(ctx context.Context, tenant string, all []*candid
 		}
 
 		for _, c := range subscriptions[textOf(version.raw, "succeeds")] {
-			copied := target{c.kind, tenant, nameSubscription(mergePatch(splitSubscriptionName(c.name), object{"api": version.name}))}
+			copied := target{c.kind, tenant, nameSubscription(mergepatch.Apply(splitSubscriptionName(c.name), object{"api": version.name}))}
 			own := byIdentity[copied.identify()]
 			isLeftOut := own == nil || isOnlyBlock(own) && !isOnlyBlock(c) // she would have the terms once the block is lifted
 			if version.raw["awaits_subscribers"] == true {

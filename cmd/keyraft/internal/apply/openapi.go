@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/internal/lazyregexp"
 	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/mergepatch"
 	"github.com/keyraft/keyraft/internal/wording"
 )
 
@@ -275,7 +276,7 @@ func (doc Exported) withOpenAPIFile(files map[string][]byte) Exported {
 	if schemes := memberAt(doc.Spec, []string{openAPIMember, "schemes"}); schemes != nil {
 		member = object{"file": doc.openAPIFile, "schemes": schemes}
 	}
-	doc.Spec = mergePatch(doc.Spec, object{openAPIMember: nil})
+	doc.Spec = mergepatch.Apply(doc.Spec, object{openAPIMember: nil})
 	doc.Spec[openAPIMember] = member
 	return doc
 }

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // namesIn returns the names that the reference has in the members of an object.
@@ -141,7 +143,7 @@ func (s *Step) finalMembers() object {
 	if s.doc == nil {
 		return members
 	}
-	return mergePatch(members, s.doc.spec)
+	return mergepatch.Apply(members, s.doc.spec)
 }
 
 // checkSteps finds the mistakes that only the files as a whole reveal. Rehearse leaves the rest to the server.

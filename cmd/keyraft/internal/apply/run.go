@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // errChanged stops a run whose plan is out of date.
@@ -130,7 +132,7 @@ func (p *Plan) writeObject(ctx context.Context, s *Step, isKnown bool) (*stored,
 		r = Request{Method: http.MethodPatch, Path: current.path, IfMatch: current.etag}
 		if s.kind.name == kindPolicy { // it has no PATCH
 			r.Method = http.MethodPut
-			r.Body = mergePatch(current.members, sent)
+			r.Body = mergepatch.Apply(current.members, sent)
 		}
 	}
 	r.Path = p.withNewScopesAnswer(s, r.Path)

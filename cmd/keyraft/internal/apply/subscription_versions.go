@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // The server lets a block, and its end, count at every version of an API, and gives a new version its subscribers. This file tells it
@@ -29,7 +31,7 @@ func (s *Step) subscribedAPI() string { return textOf(splitSubscriptionName(s.na
 
 // at returns the subscription that the step's subscriber would have to another API.
 func (s *Step) at(api string) identity {
-	return target{s.kind, s.tenant, nameSubscription(mergePatch(splitSubscriptionName(s.name), object{"api": api}))}.identify()
+	return target{s.kind, s.tenant, nameSubscription(mergepatch.Apply(splitSubscriptionName(s.name), object{"api": api}))}.identify()
 }
 
 func (s *Step) blocks() bool { return s.doc != nil && s.IsChange() && s.doc.spec["state"] == "blocked" }
@@ -89,7 +91,7 @@ func (p *Plan) adoptSubscription(ctx context.Context, s *Step) error {
 		return err
 	}
 	doc := *s.doc // a dry run must leave the defaults of its own outcome out of the real one
-	doc.spec = mergePatch(s.doc.spec, nil)
+	doc.spec = mergepatch.Apply(s.doc.spec, nil)
 	s.doc, s.live = &doc, made
 	s.completeSubscription()
 	s.Changes = s.doc.compare(made.members)
@@ -146,7 +148,7 @@ func listUnblocked(all []object) map[string]bool {
 	names := map[string]bool{}
 	for _, raw := range all {
 		for _, api := range collectTexts(raw["not_blocked_at"], nil) {
-			names[nameSubscription(mergePatch(raw, object{"api": api}))] = true
+			names[nameSubscription(mergepatch.Apply(raw, object{"api": api}))] = true
 		}
 	}
 	return names

@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // requestsPath is where an application's developer asks for subscriptions that she cannot grant.
@@ -184,7 +186,7 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request, spa
 		r.Body = body
 	}
 	if patch, ok := r.Body.(object); ok && len(spared) > 0 {
-		r.Body = mergePatch(patch, object{exceptVersionsMember: spared})
+		r.Body = mergepatch.Apply(patch, object{exceptVersionsMember: spared})
 	}
 
 	if s.live == nil || !s.live.isRequest {

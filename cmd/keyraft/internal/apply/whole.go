@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/mergepatch"
 )
 
 // A document means the whole object, so a member that it leaves out has its default. Only the server knows the defaults.
@@ -114,7 +116,7 @@ func (c *cluster) isKnownDefault(kind any, path string, value any) bool {
 			return strings.Trim(formatValue(value), `"`) == strings.Join(field.Default, ",")
 		}
 	}
-	defaults := mergePatch(c.connectors[i].members, object{"self_validate_jwt": true, "max_token_lifetime": defaultMaxTokenLifetime})
+	defaults := mergepatch.Apply(c.connectors[i].members, object{"self_validate_jwt": true, "max_token_lifetime": defaultMaxTokenLifetime})
 	return reflect.DeepEqual(value, defaults[path])
 }
 
