@@ -19,11 +19,13 @@ _MLDSA = {
 
 
 class Key(NamedTuple):
-    public: Any
+    public: jwt.PyJWK | jwt.Key
     alg: str
 
 
 class _MLDSAVerifier(Algorithm):
+    is_asymmetric = True
+
     def prepare_key(self, key: Any) -> Any:
         return key
 
@@ -49,9 +51,9 @@ def read_key(jwk: Mapping[str, Any]) -> Key | None:
     if alg not in _MLDSA:
         return None
     try:
-        public = _MLDSA[alg](base64url_decode(jwk["pub"]))
+        public: Any = _MLDSA[alg](base64url_decode(jwk["pub"]))
     except UnsupportedAlgorithm:  # cryptography was built with an OpenSSL that lacks it
         return None
     with suppress(ValueError):  # PyJWT knows it already
         jwt.register_algorithm(alg, _MLDSAVerifier())
-    return Key(public, alg)
+    return Key(jwt.Key.load(public, alg), alg)

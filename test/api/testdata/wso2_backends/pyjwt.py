@@ -6,4 +6,4 @@ import jwt
 
 gateway, assertion = sys.argv[1:]
 key = jwt.PyJWKClient(gateway + "/jwks").get_signing_key_from_jwt(assertion)
-print(jwt.decode(assertion, key.key, algorithms=["RS256"])["http://wso2.org/claims/enduser"])
+print(jwt.decode(assertion, key, algorithms=["RS256"])["http://wso2.org/claims/enduser"])
