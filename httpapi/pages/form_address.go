@@ -93,9 +93,7 @@ func withFormAddresses(
 ) []httpapi.Route {
 	for _, form := range slices.Clone(routes) {
 		if !slices.ContainsFunc(routes, func(r httpapi.Route) bool { return r.Method == "GET" && r.Path == form.Path }) {
-			get := route("GET", form.Path, state.Local, leaveFormAddress)
-			get.Cost = httpapi.Cheap
-			routes = append(routes, get)
+			routes = append(routes, route("GET", form.Path, state.Local, leaveFormAddress))
 		}
 	}
 	return routes
