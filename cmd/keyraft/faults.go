@@ -9,11 +9,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/server"
 )
 
 // injectFaults prepares a node for "make chaos" (ADR 45). The file in CHAOS_CLOCK_FILE holds the offset of the
-// node's clock in nanoseconds, as 8 bytes in little-endian order. A change of the file takes effect at once.
+// node's clock in nanoseconds, as 8 bytes in little-endian order. A change of the file takes effect at once. With
+// CHAOS_HOLDS_LEVEL=true, the cluster stays at the lowest feature level that is served, as it does during an upgrade.
 func injectFaults(node *server.Config) error {
 	path, ok := os.LookupEnv("CHAOS_CLOCK_FILE")
 	if !ok {
@@ -30,5 +33,8 @@ func injectFaults(node *server.Config) error {
 	}
 	node.Now = func() time.Time { return time.Now().Add(time.Duration(binary.LittleEndian.Uint64(offset))) }
 	node.Raft.SnapshotLog = 8 << 10 // a round writes too little for the smallest value that the setting allows
+	if os.Getenv("CHAOS_HOLDS_LEVEL") == "true" {
+		node.Hooks.ConfigureNode = func(c *cluster.Config) { c.Level = command.ServedLevel }
+	}
 	return nil
 }

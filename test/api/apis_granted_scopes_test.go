@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/gateway/core"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 const (
@@ -335,7 +336,7 @@ func TestAKeyWithoutScopesMayAskForAnOpenAPIsBesideThoseOfItsSubscriptions(t *te
 
 func TestAtLevel2ASubscriptionStillFollowsItsAPI(t *testing.T) {
 	t.Parallel()
-	s := newFixtureWith(t, map[string]string{"dev": "true", "open-feature-level": "false"}, http.DefaultClient)
+	s := newFixtureWith(t, apitest.DevAtLevel(2), http.DefaultClient)
 	s.create("apis", object{"name": "orders", "operations": operationsFor("GET=orders:read")})
 	at := s.subscribe("orders", object{"client_id": "web"})
 	s.create("scopes", object{"name": "unused"})

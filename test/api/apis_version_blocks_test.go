@@ -11,6 +11,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // lineFixture has a gateway, and the applications Her and Other with an API key each.
@@ -22,7 +25,10 @@ type lineFixture struct {
 }
 
 func newLineFixture(t *testing.T, isOfLevel3 bool) *lineFixture {
-	settings := map[string]string{"dev": "true", "open-feature-level": fmt.Sprint(isOfLevel3)}
+	settings := apitest.DevAtLevel(2)
+	if isOfLevel3 {
+		settings = apitest.DevAtLevel(command.Level)
+	}
 	f := &lineFixture{fixture: newFixtureWith(t, settings, http.DefaultClient), ids: map[string]string{}, keys: map[string]string{}}
 	f.gateway = f.runGateway(map[string]string{})["listen"]
 	for _, name := range []string{"Her", "Other"} {

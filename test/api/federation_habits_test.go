@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -43,7 +44,7 @@ func atBothLevels(t *testing.T, test func(t *testing.T, f *fixture)) {
 
 func newLevel2Fixture(t *testing.T) *fixture {
 	t.Helper()
-	f := newFixtureWith(t, map[string]string{"dev": "true", "open-feature-level": "false"}, http.DefaultClient)
+	f := newFixtureWith(t, apitest.DevAtLevel(2), http.DefaultClient)
 	require.EqualValues(t, 2, f.node.LocalView().Counters().Level)
 	return f
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -31,7 +32,7 @@ func (p *fakeProvider) addRoleRules() {
 // newFakeProviderAtLevel2 is newFakeProvider for a cluster in which nodes of format 2 could be members.
 func newFakeProviderAtLevel2(t *testing.T) *fakeProvider {
 	p := newFakeProvider(t, nil)
-	p.fixture = newFixtureWith(t, map[string]string{"dev": "true", "open-feature-level": "false"}, http.DefaultClient)
+	p.fixture = newFixtureWith(t, apitest.DevAtLevel(2), http.DefaultClient)
 	require.EqualValues(t, 2, p.node.LocalView().Counters().Level)
 	p.create("identity-providers", object{"name": "corp", "issuer": p.URL, "client_id": "keyraft", "provision": true})
 	return p

@@ -65,7 +65,7 @@ func TestAFormThatReachesThreeNodesAtOnceCountsOnce(t *testing.T) {
 
 func TestARepeatGetsOnlyWhatIsStillItsBrowsers(t *testing.T) {
 	t.Parallel()
-	s := newFixtureWith(t, map[string]string{"dev": "true", "open-feature-level": "false"}, http.DefaultClient) // level 2 will do
+	s := newFixtureWith(t, apitest.DevAtLevel(2), http.DefaultClient) // level 2 will do
 	s.openAccount(s.Browser)
 	form := s.Open(t, "/account/password")
 	change := func(b *testbrowser.Browser, next string) *testbrowser.Page {

@@ -99,7 +99,7 @@ func (r *round) addNode(slot int) (string, error) {
 		"--gossip-addr", listenAddr(slot, 2), "--ops-addr", listenAddr(slot, 3),
 		"--staleness-bound", nodeStaleness.String(), "--raft-trailing-logs", strconv.Itoa(r.schedule.TrailingLogs),
 	}
-	if r.schedule.OpenLevel {
+	if r.schedule.NewestLevel {
 		m.args = append(m.args, "--open-feature-level")
 	}
 	if r.schedule.Seed%2 == 0 { // the node then takes snapshots and cuts its log more often
@@ -155,6 +155,7 @@ func (r *round) launch(m *member, extra ...string) error {
 	if m != r.gateway {
 		args = append(args, "--node-id", m.id)
 		env = append(env, "KEYRAFT_SEAL_KEY_IN_DATA_DIR=true") // an older program would refuse the flag
+		env = append(env, fmt.Sprint("CHAOS_HOLDS_LEVEL=", !r.schedule.NewestLevel))
 	}
 	m.logStart = len(m.readLog())
 	p, err := proc.Start(proc.Spec{Bin: m.bin, Args: args, Log: m.log, PipeLog: true, Env: env})

@@ -18,12 +18,12 @@ import (
 // the same way.
 type schedule struct {
 	Seed         uint64  `json:"seed"`
-	Found        string  `json:"found,omitempty"`      // the violation for which this schedule was kept
-	Nodes        int     `json:"nodes"`                // voters at the start
-	TrailingLogs int     `json:"trailing_logs"`        // a small value makes the leader send snapshots
-	FailOpen     bool    `json:"fail_open,omitempty"`  // the gateway's fail mode
-	NoCache      bool    `json:"no_cache,omitempty"`   // the gateway has no cache file
-	OpenLevel    bool    `json:"open_level,omitempty"` // the cluster rises to the feature level that is not final yet
+	Found        string  `json:"found,omitempty"`        // the violation for which this schedule was kept
+	Nodes        int     `json:"nodes"`                  // voters at the start
+	TrailingLogs int     `json:"trailing_logs"`          // a small value makes the leader send snapshots
+	FailOpen     bool    `json:"fail_open,omitempty"`    // the gateway's fail mode
+	NoCache      bool    `json:"no_cache,omitempty"`     // the gateway has no cache file
+	NewestLevel  bool    `json:"newest_level,omitempty"` // otherwise the cluster stays at the lowest feature level that is served
 	Faults       []fault `json:"faults"`
 }
 
@@ -88,7 +88,7 @@ func generateSchedule(seed uint64, kinds []kind) schedule {
 
 	s.FailOpen = random.IntN(2) == 0
 	s.NoCache = random.IntN(3) == 0
-	s.OpenLevel = seed%3 != 0 && !s.has(kindUpgrade)
+	s.NewestLevel = seed%3 != 0 && !s.has(kindUpgrade)
 	return s
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/keyraft/keyraft/cluster"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
@@ -172,6 +173,9 @@ func (p *process) configureNode(c *cluster.Config) {
 	c.Storage.MemTableBytes = 64 << 10
 	c.LogFault = func(op string) error { return p.disk.beforeWrite("log "+op, true) }
 	c.BeforeApply = p.beforeApply
+	if !p.node.world.hasCheckpoints() {
+		c.Level = command.ServedLevel
+	}
 	if c.Bootstrap != nil && p.node.joinToken != "" {
 		c.Bootstrap = nil
 		c.Join = &cluster.JoinPlan{Token: p.node.joinToken}

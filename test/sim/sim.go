@@ -172,8 +172,7 @@ func (w *world) loadSettings() {
 		"data-dir": w.plan.Dir, "bootstrap": "true", "issuer": issuer, "seal-key-file": keyFile, "admin-token-file": tokenFile,
 		"staleness-bound": stalenessBound.String(), "write-timeout": writeTimeout.String(), "log-format": "text",
 		"storage-stall-limit": stallLimit.String(), "storage-cache": "1MiB", "raft-trailing-logs": strconv.Itoa(trailingLogs),
-		"shutdown-delay": "0s", "plain-http": "true",
-		"open-feature-level": strconv.FormatBool(w.hasCheckpoints()),
+		"shutdown-delay": "0s", "plain-http": "true", "open-feature-level": "true",
 	})
 	w.must(err)
 	// The server must open no real port. Gossip carries only hints, and is not simulated.

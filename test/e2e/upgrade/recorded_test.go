@@ -141,7 +141,11 @@ func (r *recording) checkDataFolder(t *testing.T, folder string) {
 	var added contents
 	var before lists
 	t.Run("before the newest level", func(t *testing.T) {
-		s, awaitReady := r.start(t, map[string]string{"data-dir": dir, "open-feature-level": fmt.Sprint(isServed)})
+		flags := map[string]string{"data-dir": dir}
+		if !isServed { // no member is left to hold the level
+			flags[apitest.HighestLevel] = fmt.Sprint(command.ServedLevel)
+		}
+		s, awaitReady := r.start(t, flags)
 		if !isServed {
 			s.checkHeldBack(r.Contents[0], absentNode)
 			s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)
@@ -162,12 +166,13 @@ func (r *recording) checkDataFolder(t *testing.T, folder string) {
 			require.Equal(t, r.Format.Level, s.readLevel(), "the level has risen above that of a member")
 			r.Format.checkRows(t, s.takeBackup())
 		} else {
-			require.EqualValues(t, command.ClosedLevel, s.readLevel(), "no level that is open comes unasked")
+			require.EqualValues(t, command.ServedLevel, s.readLevel())
 		}
 	})
 	require.False(t, t.Failed())
 
-	s, awaitReady := r.start(t, map[string]string{"data-dir": dir})
+	isOpen := command.Level > command.ClosedLevel // a closed level must come unasked
+	s, awaitReady := r.start(t, map[string]string{"data-dir": dir, "open-feature-level": fmt.Sprint(isOpen)})
 	awaitReady()
 	if isServed {
 		s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)

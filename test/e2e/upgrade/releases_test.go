@@ -65,6 +65,14 @@ func findLastCommit(t *testing.T, level uint64) string {
 	return cmp.Or(laterCommits[level], readJSON[manifest](t, filepath.Join(folderOfFormat(level), manifestFile)).Commit)
 }
 
+// forEachServedFormat runs a test with the program of each closed format beside whose nodes this build serves.
+func forEachServedFormat(t *testing.T, test func(t *testing.T, oldBin string)) {
+	require.GreaterOrEqual(t, command.ClosedLevel, command.ServedLevel)
+	for level := uint64(command.ServedLevel); level <= command.ClosedLevel; level++ {
+		t.Run(fmt.Sprint("format ", level), func(t *testing.T) { test(t, buildCommit(t, findLastCommit(t, level))) })
+	}
+}
+
 // buildCommit returns the keyraft program of a commit. It builds the program once, with that commit's own Makefile
 // and go.mod but for replaceWithdrawnModules, and keeps it in the user's cache folder.
 func buildCommit(t *testing.T, release string) string {

@@ -41,13 +41,13 @@ type edge struct {
 
 func TestUpgradeFromTheLastRelease(t *testing.T) {
 	testsuite.Join(t, "upgrade")
-	release := findLastCommit(t, command.ClosedLevel)
-	nothing := func(*site) {}
-	u := &rollingUpgrade{
-		machine: newMachine(t), oldBin: buildCommit(t, release), newBin: testsuite.Keyraft(t), newLevel: command.Level,
-		whileMixed: nothing, afterwards: nothing,
-	}
-	u.run(t)
+	newBin, nothing := testsuite.Keyraft(t), func(*site) {}
+	forEachServedFormat(t, func(t *testing.T, oldBin string) {
+		u := &rollingUpgrade{
+			machine: newMachine(t), oldBin: oldBin, newBin: newBin, newLevel: command.Level, whileMixed: nothing, afterwards: nothing,
+		}
+		u.run(t)
+	})
 }
 
 // run follows docs/operate/upgrade.md with real programs, under load.

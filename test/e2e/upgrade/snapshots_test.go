@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -17,7 +16,11 @@ import (
 // TestTheLastReleaseSharesItsSnapshots lets each program lead a follower of the other, and then start on the other's snapshot (I8).
 func TestTheLastReleaseSharesItsSnapshots(t *testing.T) {
 	testsuite.Join(t, "upgrade")
-	oldBin, newBin := buildCommit(t, findLastCommit(t, command.ClosedLevel)), testsuite.Keyraft(t)
+	newBin := testsuite.Keyraft(t)
+	forEachServedFormat(t, func(t *testing.T, oldBin string) { checkSnapshotsAreShared(t, oldBin, newBin) })
+}
+
+func checkSnapshotsAreShared(t *testing.T, oldBin, newBin string) {
 	for name, bins := range map[string][2]string{"this build leads": {newBin, oldBin}, "the release leads": {oldBin, newBin}} {
 		t.Run(name, func(t *testing.T) {
 			leader := newMachine(t).bootstrap("n1", oldBin, "--raft-snapshot-log", "1MiB", "--raft-trailing-logs", "1")

@@ -5,12 +5,14 @@
 package apitest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"maps"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -44,6 +46,15 @@ type Node struct {
 	Done   chan error // receives the result of Run; a test that takes it must send a value back for the cleanup
 }
 
+// HighestLevel is a flag that only this package knows. The node offers no feature level beyond its value, so its cluster stays there,
+// as it does beside a node of that format.
+const HighestLevel = "highest-level"
+
+// DevAtLevel returns the flags of a node in development mode whose cluster stays at a feature level.
+func DevAtLevel(level int) map[string]string {
+	return map[string]string{"dev": "true", HighestLevel: strconv.Itoa(level)}
+}
+
 // Start runs a node with the given flags of "keyraft server" and waits until it is ready.
 // The node stops when the test ends. It uses the cheap keys and password hashes of package testkey.
 // It does not sync its log, and keeps its store in memory unless the flags name a data folder.
@@ -67,6 +78,9 @@ func Launch(t *testing.T, flags map[string]string, change func(*server.Config)) 
 	all["open-feature-level"] = "true"
 	maps.Copy(all, patientFlags)
 	maps.Copy(all, flags)
+	delete(all, HighestLevel)
+	level, err := strconv.ParseUint(cmp.Or(flags[HighestLevel], "0"), 10, 32)
+	require.NoError(t, err)
 	cfg, err := server.LoadConfig(all)
 	require.NoError(t, err)
 
@@ -77,9 +91,7 @@ func Launch(t *testing.T, flags map[string]string, change func(*server.Config)) 
 	cfg.RecheckPatience = testwait.Patience
 	cfg.Hooks.ConfigureNode = func(c *cluster.Config) {
 		c.UnsafeNoSync = true
-		if flags["open-feature-level"] == "false" { // even in dev mode
-			c.Level = command.ClosedLevel
-		}
+		c.Level = cmp.Or(uint32(level), c.Level)
 		if flags["data-dir"] == "" {
 			c.Storage.FS = vfs.NewMem()
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -76,7 +77,10 @@ func newChangingTenant(t *testing.T, seed uint64) *changingTenant {
 		random: rand.New(rand.NewPCG(seed, 0)), ahead: new(atomic.Int64), clients: map[string]*apitest.Client{}, ids: map[string]string{},
 		blocked: map[string]bool{},
 	}
-	flags := map[string]string{"dev": "true", "open-feature-level": fmt.Sprint(seed%3 != 2)}
+	flags := apitest.DevAtLevel(command.Level)
+	if seed%3 == 2 {
+		flags = apitest.DevAtLevel(command.ServedLevel)
+	}
 	w.applyEnv = watchNode(t, apitest.StartWith(t, flags, func(cfg *server.Config) { cfg.Now = w.now })).newEnv(t)
 	w.shortenOpenAPI(t)
 

@@ -9,16 +9,17 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 // atBothLevels runs a test on a new node of each feature level that is served.
 func atBothLevels(t *testing.T, test func(t *testing.T, e *applyEnv)) {
 	t.Parallel()
-	for level, isOpen := range map[string]string{"level 2": "false", "level 3": "true"} {
-		t.Run(level, func(t *testing.T) {
+	for level := command.ServedLevel; level <= command.Level; level++ {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			t.Parallel()
-			test(t, watchNode(t, apitest.Start(t, map[string]string{"dev": "true", "open-feature-level": isOpen})).newEnv(t))
+			test(t, watchNode(t, apitest.Start(t, apitest.DevAtLevel(level))).newEnv(t))
 		})
 	}
 }
@@ -82,7 +83,7 @@ func TestALossOrAnOpeningNeedsAYes(t *testing.T) {
 
 func TestRemovingAClientsLastScopeNeedsAYesIfThatGivesItMore(t *testing.T) {
 	t.Parallel()
-	e := watchNode(t, apitest.Start(t, map[string]string{"dev": "true", "open-feature-level": "false"})).newEnv(t) // at level 3 it gets none
+	e := watchNode(t, apitest.Start(t, apitest.DevAtLevel(2))).newEnv(t) // at level 3 it gets none
 	e.line(0, "api create orders --create-missing --operation GET|/*=read --operation POST|/*=write")
 	e.line(0, "client create --id job --scope read")
 	e.line(0, "subscription create orders --client-id job")

@@ -91,7 +91,7 @@ func TestAKeycloakImportBringsWhatProvidersDidOrReportsIt(t *testing.T) {
 
 func TestAKeycloakImportReportsTheSettingsThatLevel2CannotStore(t *testing.T) {
 	t.Parallel()
-	o := apitest.Start(t, map[string]string{"dev": "true", "open-feature-level": "false"}).Admin(t)
+	o := apitest.Start(t, apitest.DevAtLevel(2)).Admin(t)
 	report := runMigration(t, o, 1, "keycloak", writeBrokeringRealm(t))
 	assert.Equal(t, map[string]int{"created": 7, "refused": 1}, report.Count["identity provider"], "%v", report)
 	expectGaps(t, report, map[string][]string{"corp": {"token_endpoint_auth_method client_secret_post", "local_logout true"}})

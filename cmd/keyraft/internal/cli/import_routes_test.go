@@ -285,7 +285,7 @@ func TestAnImportedKeyWorksOnlyAtTheAPIsOfItsRoutes(t *testing.T) {
 
 func TestAnImportedKeyNamesItsAPIsAtLevel2(t *testing.T) {
 	t.Parallel()
-	admin := apitest.Start(t, map[string]string{"dev": "true", "open-feature-level": "false"}).Admin(t)
+	admin := apitest.Start(t, apitest.DevAtLevel(2)).Admin(t)
 	file := filepath.Join(t.TempDir(), "kong.yaml")
 	writeTestFile(t, file, kongWithShop(`
   - {name: weather, url: "http://orders.internal:8080", routes: [{paths: [/weather], plugins: [name: key-auth]}]}`))
