@@ -12,9 +12,9 @@ import (
 
 // The scripts of level2Logs about APIs, their scopes and their subscribers.
 
-// beginWithDeveloper starts at level 2 with the user u1, her application a1, and its client "app".
+// beginWithDeveloper starts with the user u1, her application a1, and its client "app".
 func (l *goldenLog) beginWithDeveloper() {
-	l.must(bootstrapAtLevel(2), roleNamed("clerk"), userWith("u1", []string{"clerk"}), applicationOf("u1", "a1"))
+	l.must(l.bootstrap(), roleNamed("clerk"), userWith("u1", []string{"clerk"}), applicationOf("u1", "a1"))
 	l.must(edit(clientWith("app", 0, "client_credentials"), func(c *command.PutClient) {
 		c.Client.Application, c.Client.Approval = "a1", nil
 	}))
@@ -135,7 +135,7 @@ func logDrafts(l *goldenLog) {
 	add := func(c *command.PutAPI, path string, scopes ...string) {
 		c.Api.Operations = append(c.Api.Operations, &state.Operation{Method: "GET", Path: path, Scopes: scopes})
 	}
-	l.must(bootstrapAtLevel(2), edit(apiNamed("shop", ""), func(c *command.PutAPI) {
+	l.must(l.bootstrap(), edit(apiNamed("shop", ""), func(c *command.PutAPI) {
 		add(c, "/a", "read")
 		c.Api.AllowCookies, c.Api.AllowedOrigins = true, []string{"https://a.example"}
 	}))
@@ -212,7 +212,7 @@ func logManyScopes(l *goldenLog) {
 
 // logLostScopes takes scopes from clients to which an administrator has given them.
 func logLostScopes(l *goldenLog) {
-	l.must(bootstrapAtLevel(2), roleNamed("clerk"), scopeFor("read", 0), scopeFor("write", 0), scopeFor("pay", 0, "clerk"))
+	l.must(l.bootstrap(), roleNamed("clerk"), scopeFor("read", 0), scopeFor("write", 0), scopeFor("pay", 0, "clerk"))
 	l.must(&command.PutScope{Scope: testScope("all", "read", "write")})
 	l.must(clientWith("job", 0, "client_credentials", "all", "pay", "x"), clientWith("web", 0, "authorization_code", "all", "x", "email"))
 	l.must(clientWith("job", latest, "client_credentials", "all", "pay"), clientWith("web", latest, "authorization_code", "all", "email"))

@@ -122,7 +122,7 @@ func logFormerDefaults(l *goldenLog) {
 }
 
 func logBin(l *goldenLog) {
-	l.must(bootstrapAtLevel(2), userWith("u1", nil), apiNamed("shop", "", "read"))
+	l.must(l.bootstrap(), userWith("u1", nil), apiNamed("shop", "", "read"))
 	l.note("The bin keeps every deletion of an ID.")
 	for range 2 {
 		l.must(managerNamed("okta", 0))
@@ -152,7 +152,7 @@ func logBin(l *goldenLog) {
 }
 
 func logOwnerships(l *goldenLog) {
-	l.must(bootstrapAtLevel(2))
+	l.must(l.bootstrap())
 	for batch := range 10 {
 		cmds := make([]command.Command, 1000)
 		for i := range cmds {

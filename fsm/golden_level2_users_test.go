@@ -12,7 +12,7 @@ import (
 
 func logHolders(l *goldenLog) {
 	clerk := []string{"clerk"}
-	l.must(bootstrapAtLevel(2), roleNamed("clerk"), groupWith("staff", 0, "clerk"), scopeFor("pay", 0, "clerk"))
+	l.must(l.bootstrap(), roleNamed("clerk"), groupWith("staff", 0, "clerk"), scopeFor("pay", 0, "clerk"))
 	l.must(edit(clientWith("job", 0, "client_credentials", "pay"), func(c *command.PutClient) {
 		c.Client.Roles, c.Client.Groups = clerk, []string{"staff"}
 	}))
@@ -37,7 +37,7 @@ func logScim(l *goldenLog) {
 		return &command.PutScimSource{Source: s}
 	}
 	ids := make([]string, 253)
-	l.must(bootstrapAtLevel(2), providerWith("corp", 0, nil), source())
+	l.must(l.bootstrap(), providerWith("corp", 0, nil), source())
 	l.mustRepeat(len(ids), func(i int) command.Command {
 		ids[i] = fmt.Sprintf("u%03d", i)
 		return &command.PutUser{User: scimUser(ids[i], ids[i], false)}
@@ -58,7 +58,7 @@ func logScim(l *goldenLog) {
 }
 
 func logReaders(l *goldenLog) {
-	l.must(bootstrapAtLevel(2), &command.PutTenant{
+	l.must(l.bootstrap(), &command.PutTenant{
 		Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{RefuseUnknownScopes: true}}, Expect: latest,
 	})
 	l.must(scopeFor("report", 0, oauth.RoleReader), userWith("u1", []string{oauth.RoleReader}), applicationOf("u1", "a1"))
@@ -98,7 +98,7 @@ func logProviderRoles(l *goldenLog) {
 		}
 		l.must(requestAt("shop", application))
 	}
-	l.must(bootstrapAtLevel(2), roleNamed("clerk"), scopeFor("pay", 0, "clerk"), providerWith("corp", 0, nil))
+	l.must(l.bootstrap(), roleNamed("clerk"), scopeFor("pay", 0, "clerk"), providerWith("corp", 0, nil))
 	l.must(edit(apiNamed("shop", state.SelfService, "pay"), func(c *command.PutAPI) { c.Api.SubscriptionRole = "clerk" }))
 	signIn("u1", "a1", false)
 	l.must(apiKeyFor("key"))
@@ -149,7 +149,7 @@ func logProviderLogins(l *goldenLog) {
 		c.Provider, c.UntilLogin = "p-corp", untilLogin
 		return c
 	}
-	l.must(bootstrapAtLevel(2), providerWith("corp", 0, nil), clientWith("app", 0, "authorization_code"))
+	l.must(l.bootstrap(), providerWith("corp", 0, nil), clientWith("app", 0, "authorization_code"))
 	l.must(edit(userWith("u1", nil), func(c *command.PutUser) { c.User.Store, c.User.StoreUser = "p-corp", "a" }), agentCommand("planner"))
 	l.must(login("l1"))
 	l.must(l.signIn("s1", "l1"), l.redeem("g", "s1", "l1", false), l.redeem("offline", "s1", "l1", true))
@@ -193,7 +193,7 @@ func logProviderLogins(l *goldenLog) {
 
 func logSessions(l *goldenLog) {
 	provisional := func(c *command.RotateRefresh) { c.Provisional = true }
-	l.must(bootstrapAtLevel(2), clientWith("app", 0, "authorization_code"), userWith("u1", nil))
+	l.must(l.bootstrap(), clientWith("app", 0, "authorization_code"), userWith("u1", nil))
 	l.must(l.signIn("s1", ""), joinSession("s1", "urn:wiki"), &command.PutConsent{Consent: testConsent("read")})
 	l.must(edit(l.signIn("s1", ""), func(c *command.PutSession) { c.Expect, c.Session.Secret = latest, digest("again") }))
 	for _, grant := range []string{"a", "b", "c", "d", "e"} {

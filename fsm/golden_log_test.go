@@ -30,13 +30,21 @@ const (
 // goldenLog applies entries to a node, a second apart, and describes what each has done.
 type goldenLog struct {
 	n         *testNode
+	level     uint32 // at which bootstrap begins
 	rows      []string
 	text      strings.Builder
-	reporters int // so far; each reports once
+	reporters int                     // so far; each reports once
+	observe   func([]command.Command) // is called after each accepted entry; may be nil
 }
 
-// checkGoldenLogs runs each script, and compares the outcome with its file in a folder of testdata.
-func checkGoldenLogs(t *testing.T, folder string, scripts map[string]func(*goldenLog)) {
+// goldenLogs returns the scripts of each feature level, by the names of their files.
+func goldenLogs() map[uint32]map[string]func(*goldenLog) {
+	return map[uint32]map[string]func(*goldenLog){2: level2Logs(), 3: level3Logs()}
+}
+
+// checkGoldenLogs runs each script, and compares the outcome with its file in the level's folder of testdata.
+func checkGoldenLogs(t *testing.T, level uint32, scripts map[string]func(*goldenLog)) {
+	folder := fmt.Sprint("level", level)
 	paths, err := filepath.Glob(filepath.Join("testdata", folder, "*.txt"))
 	require.NoError(t, err)
 	for _, path := range paths {
@@ -46,7 +54,7 @@ func checkGoldenLogs(t *testing.T, folder string, scripts map[string]func(*golde
 	for name, script := range scripts {
 		t.Run(folder+"/"+name, func(t *testing.T) {
 			t.Parallel()
-			l := &goldenLog{n: newEmptyNode(t)}
+			l := &goldenLog{n: newEmptyNode(t), level: level}
 			script(l)
 
 			path := filepath.Join("testdata", folder, name+".txt")
@@ -70,6 +78,9 @@ func readGolden(t *testing.T, path string) string {
 	require.NoError(t, err, "a new case gets its files by make golden")
 	return string(text)
 }
+
+// bootstrap begins at the level of the log's folder, so that a later level can repeat a script.
+func (l *goldenLog) bootstrap() *command.Bootstrap { return bootstrapAtLevel(l.level) }
 
 // note says what the next entries are about.
 func (l *goldenLog) note(text string) { fmt.Fprintf(&l.text, "# %s\n", text) }
@@ -102,6 +113,9 @@ func (l *goldenLog) apply(want command.Reject, cmds ...command.Command) {
 	envelopes := make([][]byte, len(cmds))
 	for i, c := range cmds {
 		l.resolveLatest(c)
+		if n.View().Counters().Level >= 3 {
+			askForRulesOfLevel3(c)
+		}
 		envelopes[i] = mustEncode(n.t, c, key(fmt.Sprint(n.index+1, i)), [8]byte{}, false)
 	}
 	data := entry(n.header(), envelopes...)
@@ -117,6 +131,9 @@ func (l *goldenLog) apply(want command.Reject, cmds ...command.Command) {
 
 	fmt.Fprintf(&l.text, "entry %.8x, results and rows %.8x\n", sha256.Sum256(data), sha256.Sum256(outcome))
 	l.describeChanges(rows)
+	if l.observe != nil && want == command.Accepted {
+		l.observe(cmds)
+	}
 	l.wait(1)
 }
 

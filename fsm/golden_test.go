@@ -697,7 +697,9 @@ func TestGolden(t *testing.T) {
 	}
 
 	t.Run("entries of level 1 at level 2", checkEarlierEntriesAtLevel2)
-	checkGoldenLogs(t, "level2", level2Logs())
+	for level, scripts := range goldenLogs() {
+		checkGoldenLogs(t, level, scripts)
+	}
 }
 
 // TestEveryKindHasItsGoldenPair checks that every command kind and version has a pair of golden files, and
