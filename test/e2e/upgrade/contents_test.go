@@ -54,6 +54,7 @@ type contents struct {
 	Gateway        string            `json:"gateway_credential"`
 	KeyIDs         []string          `json:"key_ids"`
 	Calls          []call            `json:"calls"`
+	Level3         *level3           `json:"level3,omitempty"`
 }
 
 // site sends requests to one node, by default with the admin token.
@@ -172,6 +173,7 @@ func (s *site) fill(name string) contents {
 	f.fillRequests()
 	f.fillAdministration()
 	f.fillLevel2()
+	f.fillLevel3()
 
 	f.Gateway = f.create("/admin/v1/gateways", object{"name": "edge-" + name}).Field("credential")
 	var set struct{ Keys []struct{ Kid string } }
@@ -380,6 +382,7 @@ func (s *site) checkRecords(c *contents) {
 	b := s.newBrowser()
 	s.redeem(b, c.Web, s.signIn(b, c.Web, "alice-"+c.Name))
 	s.As("Bearer "+c.Gateway).Await(200, "GET", "/gateway/v1/revocations/snapshot", nil)
+	s.checkLevel3(c)
 
 	log := s.Await(200, "GET", "/admin/v1/audit/export", nil).Body
 	_, err := audit.Verify(strings.NewReader(log))
@@ -416,4 +419,5 @@ func (s *site) checkSameCluster(c *contents) {
 	s.redeem(b, c.Web, b.Open(s.t, authorizePath(c.Web)))
 	s.As("Bearer "+c.TenantToken).Await(200, "GET", "/t/acme-"+c.Name+"/admin/v1/clients", nil)
 	s.checkReader(c)
+	s.checkLevel3InSameCluster(c)
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
@@ -149,6 +151,56 @@ func hashTables(backup []byte) map[string]string {
 		sums[fmt.Sprintf("0x%02x", table)] = fmt.Sprintf("%x", sum[:8])
 	}
 	return sums
+}
+
+// fieldsNotFilled says why a recording lacks a record or a field of its level, by the name in the package keyraft.state.v1.
+var fieldsNotFilled = map[string]string{
+	"APIChange":            "work that is under way",
+	"Migration":            "work that is under way",
+	"Cluster.migration":    "work that is under way",
+	"Cluster.is_copy":      "only a restore sets it, and checkBackup makes a copy",
+	"AuthorizationRequest": "no row holds it",
+
+	// The golden logs of fsm have these.
+	"LinkedRoles.in_userinfo": "needs an OpenID provider with a userinfo endpoint",
+	"LoginClaim.in_userinfo":  "needs an OpenID provider with a userinfo endpoint",
+	"ProviderAccount.pauses":  "needs an OpenID provider that refuses a recheck",
+}
+
+// checkNewFieldsAreStored fails if no row of a backup has a field that the level of f has added.
+func (f format) checkNewFieldsAreStored(t *testing.T, backup []byte) {
+	t.Helper()
+	isStored := map[protoreflect.FullName]bool{}
+	eachRow(backup, func(key, value []byte) {
+		table := state.TableByNumber(key[0])
+		if table.Record == nil {
+			return
+		}
+		record, err := table.DecodeRecord(value)
+		require.NoError(t, err)
+		require.NoError(t, protorange.Range(record.ProtoReflect(), func(at protopath.Values) error {
+			if field := at.Index(-1).Step.FieldDescriptor(); field != nil {
+				isStored[field.FullName()] = true
+			}
+			return nil
+		}))
+	})
+
+	const records = "keyraft.state.v1."
+	for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
+		record, isRecord := strings.CutPrefix(name, records)
+		if !isRecord || fieldsNotFilled[record] != "" {
+			continue
+		}
+		message, err := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName(name))
+		require.NoError(t, err)
+		for i, fields := 0, message.Descriptor().Fields(); i < fields.Len(); i++ {
+			field := fields.Get(i)
+			if command.FieldLevel(field.Number()) == f.Level && fieldsNotFilled[record+"."+string(field.Name())] == "" {
+				assert.True(t, isStored[field.FullName()], "fill stores no %s", field.FullName())
+			}
+		}
+	}
 }
 
 // checkRows fails if a backup has a table or a field that a release with the format f does not know.

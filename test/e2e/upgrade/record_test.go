@@ -127,6 +127,7 @@ func record(t *testing.T, b build, target string) {
 	seen.Frozen = readFrozen(t, b)
 	backup := s.takeBackup()
 	checkEveryKindIsStored(t, backup)
+	out.Format.checkNewFieldsAreStored(t, backup)
 	require.NoError(t, os.WriteFile(filepath.Join(files, backupFile), backup, 0o600))
 	writeJSON(t, filepath.Join(files, shownFile), seen)
 
