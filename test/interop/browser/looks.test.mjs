@@ -108,6 +108,7 @@ async function denyAfterAllow(window) {
   await window.goto(app.start({ prompt: 'consent' }))
   await login(window, await newUser())
   await submit(window)
+  await heading(window, 'Signed in')
   await window.goBack()
   await press(window, window.locator('[value=deny]'))
   await window.locator('.wrong').waitFor()
