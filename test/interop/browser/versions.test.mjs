@@ -68,7 +68,7 @@ test('drafts and versions', async (t) => {
     await pia.button('Deprecate')
     await pia.field('Sunset').fill('2099-01-31T12:00')
     await pia.picture('versions-04-deprecate')
-    await pia.dialog.getByText('demo · maps: the API ends at its sunset').waitFor()
+    await pia.dialog.getByText('Demo client of --dev (demo) · maps: the API ends at its sunset').waitFor()
     await pia.confirm('Deprecate')
     await pia.main.getByText(/From .*2099.*, it refuses every call/).waitFor()
 
