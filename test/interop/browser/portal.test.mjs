@@ -208,7 +208,7 @@ test('the roles of a scope are changed, and who would delete it hears first what
   await admin('POST', '/roles', { name: role })
   await admin('POST', '/scopes', { name: scope })
   await admin('POST', '/apis', { name: scope, key_managers: 'all', operations: [{ path: '/*', scopes: [scope] }] })
-  const window = await byAccount(t, boss, { allowed: /status of 409/ }) // for the deletion's dry run
+  const window = await byAccount(t, boss)
   await open(window, 'Scopes and roles')
   await window.getByRole('link', { name: scope, exact: true }).click()
   await tab(window, 'Settings')
@@ -218,9 +218,9 @@ test('the roles of a scope are changed, and who would delete it hears first what
   await tab(window, 'Summary')
   await window.getByRole('link', { name: role, exact: true }).waitFor()
   assert.deepEqual((await admin('GET', `/scopes/${scope}`)).roles, [role])
-  await window.getByRole('button', { name: 'Delete' }).click()
-  await window.getByRole('dialog').getByText(`APIs (1): ${scope}`).waitFor()
-  await window.getByRole('dialog').getByRole('alert').getByText('remove it there first').waitFor()
+  await window.getByText(`APIs (1): ${scope}`).waitFor()
+  await window.getByText('You can delete the scope once').waitFor()
+  assert.equal(await window.getByRole('button', { name: 'Delete' }).count(), 0)
 })
 
 test('an uploaded document becomes an API, whose form keeps the rules that it does not show', async (t) => {
