@@ -99,7 +99,15 @@ func (p *pages) handleDecision(x *pageRequest) error {
 	if step != authorize.Page || !authorize.WasShown(x.view, r, login) {
 		return x.showNextStep(r, login, "")
 	}
+
 	allow := x.form.Get("decision") == "allow"
+	wasAllowed, err := decisionNote.read(x, r.GetId())
+	if err != nil {
+		return err
+	}
+	if wasAllowed != nil && *wasAllowed && !allow {
+		return x.renderAllowedBefore(r)
+	}
 	if err := x.storeDecision(r, login, allow); err != nil {
 		return err
 	}

@@ -99,7 +99,10 @@ func (x *pageRequest) denyConsent(r *state.AuthorizationRequest, login authorize
 	if !isAllowed {
 		return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
 	}
+	return x.renderAllowedBefore(r)
+}
 
+func (x *pageRequest) renderAllowedBefore(r *state.AuthorizationRequest) error {
 	page := &errorPage{refusal: x.describeRefusal(errAllowedBefore)}
 	page.Back = wayBack{x.tenantPath(AccountPath) + "#applications", "account.title"}
 	if home := x.homeOfClient(r.GetClientId()); home != "" {

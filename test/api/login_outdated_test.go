@@ -110,6 +110,20 @@ func TestOldPageOfADeviceConfirmsTheDecision(t *testing.T) {
 	}
 }
 
+func TestOldPageOfADeviceSaysThatItIsAllowed(t *testing.T) {
+	t.Parallel()
+	p := newDeviceFixture(t)
+	p.openAccount(p.Browser)
+	_, _, link := p.beginDeviceFlow()
+	ask := p.SubmitForm(t, p.Open(t, link))
+	otherTab := p.Open(t, ask.URL.RequestURI())
+	p.SubmitForm(t, ask, "decision", "allow")
+
+	refusal := p.SubmitForm(t, otherTab, "decision", "deny")
+	assert.Contains(t, refusal.Text, "You have already allowed this")
+	assert.Equal(t, "/account#applications", linkNamed(t, refusal, "Your account"))
+}
+
 func TestOldPageOfTheSecondFactorGoesOnWithTheSession(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
