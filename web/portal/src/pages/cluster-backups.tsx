@@ -119,11 +119,6 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
   const [replace, setReplace] = useState(false)
   const download = useAct(() => saveLarge(snapshotPath, `keyraft-${stamp()}.snapshot`), [])
   const [preview, setPreview] = useState<Preview>()
-  const compare = useAct(async (file: File) => {
-    restore.forget()
-    const choice = { file, foreign, replace }
-    setPreview({ ...choice, result: await upload(choice, { dry_run: 'true' }) })
-  }, [])
   const planned = preview?.file === file && preview.foreign === foreign && preview.replace === replace ? preview.result : undefined
   const choose = (choice?: Choice) => {
     clearInput.current?.() // or the same file could not be chosen again
@@ -146,6 +141,11 @@ export const Backups = ({ all, last }: { all: Backup[]; last?: components['schem
     },
     ['everything'],
   )
+  const compare = useAct(async (file: File) => {
+    restore.forget()
+    const choice = { file, foreign, replace }
+    setPreview({ ...choice, result: await upload(choice, { dry_run: 'true' }) })
+  }, [])
   const size = (bytes: number) =>
     bytes < 2 ** 20
       ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB`
