@@ -177,7 +177,8 @@ func TestEachDoorShowsTheSameOpening(t *testing.T) {
 
 	const patch = `{"operations":[{"method":"*","path":"/a"}]}`
 	tried := e.Expect(200, "PATCH", "/admin/v1/apis/orders?dry_run=true", patch).Body
-	assert.Contains(t, tried, `"confirmations":[{"effect":"opening","reason":"callers_gain","kind":"api","name":"orders","count":1,`)
+	assert.Contains(t, tried,
+		`"confirmations":[{"effect":"opening","reason":"callers_gain","kind":"api","name":"orders","title":"orders 1","count":1,`)
 	e.Expect(200, "PATCH", "/admin/v1/apis/orders", patch) // the route itself asks nothing
 }
 
