@@ -107,6 +107,8 @@ const jobs = {
     await by.tick('The subject must be a user name in this tenant')
     const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && isReal(r) && r.ok())
     await by.button('Save')
+    await window.getByRole('button', { name: 'Save anyway' }).waitFor() // the narrower rule ends the issuer's tokens
+    await by.button('Save anyway')
     await saved
   },
   async Plans(by, window) {
